@@ -48,11 +48,13 @@ enum SQSProbe {
 
     private static func send(_ entry: Record) throws(Problem) {
         let sent = try NewMessage(entry, SQSInput.hashes)
-        let headers = sent.headers(id: id, sender: "user", hasKey: true)
+        var headers: [UInt8] = []
+        sent.appendHeaders(to: &headers, id: id, sender: "user", hasKey: true)
+        let result: Record = sent.result(id: id, created: nil)
         let message = try receive(key: sent.key, headers: headers, payload: sent.payload)
         invariant(message["Body"] == entry["MessageBody"], "a body returns unchanged")
         invariant(
-            message["MD5OfMessageAttributes"] == sent.checksums["MD5OfMessageAttributes"],
+            message["MD5OfMessageAttributes"] == result["MD5OfMessageAttributes"],
             "the attributes return unchanged"
         )
         let group = message.record("Attributes")["MessageGroupId"]

@@ -177,7 +177,8 @@ extension Mutant {
         case .sqsDelayedCountedVisible: "invariant: SQS counts"
         case .sqsKnownKeyTrusted, .sqsDroppedKeyKept: "invariant: SQS signatures"
         case .sqsRequestNotRepeated: "invariant: SQS elections"
-        case .sqsGroupShared, .sqsLateDeleteAccepted, .sqsGroupSentBackward, .sqsDedupIDIgnored:
+        case .sqsGroupShared, .sqsLateDeleteAccepted, .sqsGroupSentBackward, .sqsDedupIDIgnored,
+            .sqsPredecessorIgnored:
             "invariant: SQS groups"
         }
     }

@@ -198,7 +198,7 @@ extension Mutant {
         case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed, .sqsDeleteConfirmedEarly,
             .sqsDelayedCountedVisible, .sqsKnownKeyTrusted, .sqsDroppedKeyKept,
             .sqsRequestNotRepeated, .sqsGroupShared, .sqsLateDeleteAccepted, .sqsGroupSentBackward,
-            .sqsDedupIDIgnored, .purgeRepeatedAfterResponse:
+            .sqsDedupIDIgnored, .sqsPredecessorIgnored, .purgeRepeatedAfterResponse:
             .nodes(.sqs)
         default: .nodes(.swarm)
         }

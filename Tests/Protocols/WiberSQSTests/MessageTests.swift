@@ -35,8 +35,14 @@ struct MessageTests {
         return reader.message(of: job, Self.hashes)
     }
 
+    private func headers(of message: NewMessage) -> [UInt8] {
+        var block: [UInt8] = []
+        message.appendHeaders(to: &block, id: [0x31], sender: nil, hasKey: true)
+        return block
+    }
+
     private func roundTrip(_ message: NewMessage, names: String = "All") throws -> Record {
-        var headers = message.headers(id: [0x31], sender: nil, hasKey: true).dropLast(2)
+        var headers = self.headers(of: message).dropLast(2)
         headers += "Wiber-Job-Id: 01890a5d-ac96-774b-bcce-b302099a8057\r\n\r\n".utf8
         return try received(
             key: message.key,
@@ -55,8 +61,9 @@ struct MessageTests {
         let sent = try message("MessageAttributes", given)
         let result = try roundTrip(sent)
         #expect(result["MessageAttributes"] == given)
-        #expect(result["MD5OfMessageAttributes"] == sent.checksums["MD5OfMessageAttributes"])
-        let block = sent.headers(id: [0x31], sender: nil, hasKey: true)
+        let checksum = sent.result(id: [], created: nil)["MD5OfMessageAttributes"]
+        #expect(checksum != nil && result["MD5OfMessageAttributes"] == checksum)
+        let block = headers(of: sent)
         #expect(block.withUnsafeBytes { NATSHeaders.bytes(of: .rollup, in: $0) } == nil)
     }
 

@@ -66,12 +66,37 @@ struct RequestTests {
 
     @Test(arguments: [
         "[]", "{", "{}x", #"{"QueueUrl":1}"#, #"{"QueueUrl":"a","QueueUrl":"b"}"#,
-        #"{"DelaySeconds":1.5}"#, #"{"DelaySeconds":99999999999999999999}"#,
+        #"{"QueueUrl":"a","Queue\u0055rl":"b"}"#, #"{"QueueUrl":null,"QueueUrl":"b"}"#,
+        #"{"Later":1,"Later":2}"#, #"{"DelaySeconds":1.5}"#,
+        #"{"DelaySeconds":99999999999999999999}"#,
         #"{"MessageAttributes":{"a":{"BinaryValue":"*"}}}"#,
         #"{"A":"# + String(repeating: "[", count: 100_000),
     ])
     func `hostile JSON is an invalid parameter`(text: String) {
         #expect(fault { try json("SendMessage", text) } == .invalidParameterValue)
+    }
+
+    @Test(arguments: 0...34)
+    func `a form's escapes are decoded at every offset`(offset: Int) throws {
+        let plain = String(repeating: "x", count: offset)
+        let start = "Action=SendMessage&MessageBody=\(plain)"
+        let body = try form("\(start)%2B+%c3%A9\(plain)%25").parameters["MessageBody"]
+        #expect(body == .text("\(plain)+ é\(plain)%"))
+        for end in ["%", "%4", "%4g", "%+4"] {
+            #expect(fault { try form(start + end) } == .invalidParameterValue)
+        }
+    }
+
+    @Test func `the name of a member may have escapes`() throws {
+        #expect(try json("DeleteQueue", #"{"Queue\u0055rl":"mail"}"#).queue().name == "mail")
+    }
+
+    @Test(arguments: Operation.allCases)
+    func `an operation is found by its name, and is a batch if it has entries`(
+        operation: Operation
+    ) {
+        #expect(operation.name.utf8.withUnsafeBytes(Operation.init) == operation)
+        #expect(operation.isBatch == operation.input.contains { $0.name == "Entries" })
     }
 
     @Test func `a request needs a known operation and its required parameters`() {

@@ -10,15 +10,17 @@ package enum Hexadecimal {
         }
     }
 
+    /// Returns the digit in lower case for a value below 16.
+    static func digit(_ value: UInt8) -> UInt8 { value &+ (value < 10 ? 0x30 : 0x57) }
+
     /// Returns two digits in lower case for each byte.
     package static func encode(_ bytes: [UInt8]) -> [UInt8] {
-        func digit(_ value: UInt8) -> UInt8 { value < 10 ? value + 0x30 : value + 0x57 }
-        var text: [UInt8] = []
-        text.reserveCapacity(2 * bytes.count + 4)
-        for byte in bytes {
-            text.append(digit(byte >> 4))
-            text.append(digit(byte & 15))
+        [UInt8](unsafeUninitializedCapacity: 2 * bytes.count) { text, count in
+            for index in bytes.indices {
+                text[2 * index] = digit(bytes[index] >> 4)
+                text[2 * index + 1] = digit(bytes[index] & 15)
+            }
+            count = 2 * bytes.count
         }
-        return text
     }
 }

@@ -606,6 +606,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case sqsLateDeleteAccepted
     /// A batch stores the last message of a group first.
     case sqsGroupSentBackward
+    /// A leader stores a message of a batch although it has refused the group's previous one.
+    case sqsPredecessorIgnored
     /// A FIFO queue recognizes only an SDK's retries, and not a repeated deduplication ID.
     case sqsDedupIDIgnored
 }

@@ -189,7 +189,7 @@ extension UnsafeRawBufferPointer {
 
     /// The same as `starts(with:)`, but compares eight bytes at a time.
     @inlinable
-    func starts(withBytes prefix: UnsafeRawBufferPointer) -> Bool {
+    package func starts(withBytes prefix: UnsafeRawBufferPointer) -> Bool {
         guard count >= prefix.count else { return false }
         var offset = 0
         while offset + 8 <= prefix.count,

@@ -74,15 +74,16 @@ public struct JobUUID: Hashable, Sendable {
 
     /// The usual form, with lowercase digits and four hyphens.
     public var text: [UInt8] {
-        var text: [UInt8] = []
-        text.reserveCapacity(Self.textLength)
-        for index in 0..<32 {
-            if index == 8 || index == 12 || index == 16 || index == 20 {
-                text.append(UInt8(ascii: "-"))
+        [UInt8](unsafeUninitializedCapacity: Self.textLength) { text, count in
+            for index in 0..<32 {
+                if index == 8 || index == 12 || index == 16 || index == 20 {
+                    text[count] = UInt8(ascii: "-")
+                    count += 1
+                }
+                let bits: UInt64 = (index < 16 ? high : low) &>> UInt64(60 - 4 * (index & 15))
+                text[count] = Hexadecimal.digit(UInt8(bits & 15))
+                count += 1
             }
-            let digit = UInt8((index < 16 ? high : low) >> (60 - 4 * (index & 15)) & 15)
-            text.append(digit + (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10))
         }
-        return text
     }
 }

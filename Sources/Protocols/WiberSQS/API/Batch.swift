@@ -20,10 +20,10 @@ package struct Batch: Sendable {
     ///
     /// - Throws: An error of SQS if their number or their IDs are invalid.
     package init(_ request: Request) throws(Problem) {
-        isSingle = !request.operation.input.contains { $0.name == "Entries" }
+        isSingle = !request.operation.isBatch
         entries =
             isSingle
-            ? [request.parameters] : request.parameters.list("Entries").compactMap(\.record)
+            ? [request.parameters] : request.parameters.list("Entries").compactMap { $0.record }
         guard !isSingle else { return }
         guard !entries.isEmpty else {
             throw Problem(.emptyBatchRequest, "A batch needs at least one entry.")
@@ -31,7 +31,7 @@ package struct Batch: Sendable {
         guard entries.count <= Self.entriesMax else { throw Self.tooManyEntries }
         let ids = entries.map { $0.bytes("Id") ?? [] }
         for (index, id) in ids.enumerated() {
-            guard (1...80).contains(id.count), id.allSatisfy(\.isNameCharacter) else {
+            guard (1...80).contains(id.count), id.allSatisfy({ $0.isNameCharacter }) else {
                 let text = "Invalid Id '\(id[...].shown)': use 1 to 80 letters, digits, - or _."
                 throw Problem(.invalidBatchEntryID, text)
             }
@@ -51,10 +51,11 @@ package struct Batch: Sendable {
         var successes: [Datum] = []
         var failures: [Datum] = []
         var general: Problem?
+        successes.reserveCapacity(entries.count)
         for (entry, outcome) in zip(entries, outcomes) {
             switch outcome {
             case .success(var result):
-                result.add("Id", entry["Id"])
+                result.add(ResultName.id, entry["Id"])
                 successes.append(.record(result))
             case .failure(let problem):
                 let fault = Fault(problem)
@@ -68,6 +69,6 @@ package struct Batch: Sendable {
             }
         }
         if successes.isEmpty, let general { throw general }
-        return ["Successful": .list(successes), "Failed": .list(failures)]
+        return [ResultName.successful: .list(successes), ResultName.failed: .list(failures)]
     }
 }

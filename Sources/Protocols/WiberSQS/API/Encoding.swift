@@ -10,8 +10,10 @@ package enum Encoding: Sendable {
     case query
 
     package init(_ head: RequestHead) {
-        let isJSON = head["content-type"]?.starts(withSpellingOf: "application/x-amz-json") == true
-        self = isJSON || head["x-amz-target"] != nil ? .json : .query
+        let isJSON: Bool =
+            head["x-amz-target"] != nil
+            || head["content-type"]?.starts(withSpellingOf: "application/x-amz-json") == true
+        self = isJSON ? .json : .query
     }
 
     /// Returns the response with the result of an operation.
@@ -19,13 +21,13 @@ package enum Encoding: Sendable {
         switch self {
         case .json:
             var json = JSONWriter()
-            json.write(.record(result), as: .structure(operation.output))
+            json.write(result, as: operation.output)
             return response(200, json.bytes, id: id)
         case .query:
             var xml = XMLWriter()
-            xml.root("\(operation.rawValue)Response", in: operation.namespace) { xml in
+            xml.root("\(operation.name)Response", in: operation.namespace) { xml in
                 if !operation.output.isEmpty {
-                    xml.element("\(operation.rawValue)Result") {
+                    xml.element("\(operation.name)Result") {
                         $0.members(operation.output, of: result)
                     }
                 }
@@ -65,10 +67,7 @@ package enum Encoding: Sendable {
 
     private func response(_ status: Int, _ body: [UInt8], id: [UInt8]) -> Response {
         var response = Response(status, body: body)
-        response.add(
-            "Content-Type",
-            text: self == .json ? "application/x-amz-json-1.0" : "text/xml"
-        )
+        response.type = self == .json ? "application/x-amz-json-1.0" : "text/xml"
         response.add("x-amzn-RequestId", bytes: id)
         return response
     }

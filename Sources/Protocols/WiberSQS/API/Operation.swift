@@ -1,41 +1,67 @@
-import WiberBase
+package import WiberBase
 
 /// An operation of Amazon SQS, in the API of 2012-11-05.
 ///
 /// The shapes of its parameters and its result drive both encodings.
-package enum Operation: String, CaseIterable, Sendable {
-    case addPermission = "AddPermission"
-    case cancelMessageMoveTask = "CancelMessageMoveTask"
-    case changeMessageVisibility = "ChangeMessageVisibility"
-    case changeMessageVisibilityBatch = "ChangeMessageVisibilityBatch"
-    case createQueue = "CreateQueue"
-    case deleteMessage = "DeleteMessage"
-    case deleteMessageBatch = "DeleteMessageBatch"
-    case deleteQueue = "DeleteQueue"
+package enum Operation: Int, CaseIterable, Sendable {
+    case addPermission
+    case cancelMessageMoveTask
+    case changeMessageVisibility
+    case changeMessageVisibilityBatch
+    case createQueue
+    case deleteMessage
+    case deleteMessageBatch
+    case deleteQueue
     /// The one operation of STS, with which Terraform asks for the account.
-    case getCallerIdentity = "GetCallerIdentity"
-    case getQueueAttributes = "GetQueueAttributes"
-    case getQueueURL = "GetQueueUrl"
-    case listDeadLetterSourceQueues = "ListDeadLetterSourceQueues"
-    case listMessageMoveTasks = "ListMessageMoveTasks"
-    case listQueueTags = "ListQueueTags"
-    case listQueues = "ListQueues"
-    case purgeQueue = "PurgeQueue"
-    case receiveMessage = "ReceiveMessage"
-    case removePermission = "RemovePermission"
-    case sendMessage = "SendMessage"
-    case sendMessageBatch = "SendMessageBatch"
-    case setQueueAttributes = "SetQueueAttributes"
-    case startMessageMoveTask = "StartMessageMoveTask"
-    case tagQueue = "TagQueue"
-    case untagQueue = "UntagQueue"
+    case getCallerIdentity
+    case getQueueAttributes
+    case getQueueURL
+    case listDeadLetterSourceQueues
+    case listMessageMoveTasks
+    case listQueueTags
+    case listQueues
+    case purgeQueue
+    case receiveMessage
+    case removePermission
+    case sendMessage
+    case sendMessageBatch
+    case setQueueAttributes
+    case startMessageMoveTask
+    case tagQueue
+    case untagQueue
 
     package typealias Member = Shape.Member
 
+    /// The facts about an operation, which are derived once.
+    private final class Row: Sendable {
+        let name: ByteString
+        let input: [Member]
+        let output: [Member]
+
+        init(_ operation: Operation) {
+            name = ByteString(operation.spelling)
+            (input, output) = (operation.parameters, operation.results)
+        }
+    }
+
+    /// Finds the operation with a name.
+    init?(name: UnsafeRawBufferPointer) {
+        guard let index = Self.table.firstIndex(where: { $0.name.equals(name) }) else { return nil }
+        self.init(rawValue: index)
+    }
+
+    /// The name in requests, such as `SendMessage`.
+    package var name: ByteString { Self.table[rawValue].name }
     /// The members of the request.
-    package var input: [Member] { Self.table[self]?.input ?? [] }
+    package var input: [Member] { Self.table[rawValue].input }
     /// The members of the result; empty if the operation has none.
-    package var output: [Member] { Self.table[self]?.output ?? [] }
+    package var output: [Member] { Self.table[rawValue].output }
+
+    /// Whether the request has the parameter `Entries`.
+    var isBatch: Bool {
+        self == .sendMessageBatch || self == .deleteMessageBatch
+            || self == .changeMessageVisibilityBatch
+    }
 
     /// The namespace of the result in XML.
     var namespace: String {
@@ -43,15 +69,13 @@ package enum Operation: String, CaseIterable, Sendable {
             ? "https://sts.amazonaws.com/doc/2011-06-15/" : XMLWriter.sqsNamespace
     }
 
-    private static let table = Dictionary(
-        uniqueKeysWithValues: allCases.map { ($0, (input: $0.parameters, output: $0.results)) }
-    )
+    private static let table: [Row] = allCases.map(Row.init)
 
     // MARK: Shared members
 
     /// The query encoding can also name the queue in the path, so the decoders do not require it.
     private static let queue = Member("QueueUrl")
-    private static let id = Member("Id").required
+    private static let id = Member("Id", .validText).required
     private static let receipt = Member("ReceiptHandle").required
     private static let visibility = Member("VisibilityTimeout", .number)
     private static let page = [Member("NextToken"), Member("MaxResults", .number)]
@@ -75,12 +99,13 @@ package enum Operation: String, CaseIterable, Sendable {
         Member("MessageDeduplicationId"), Member("MessageGroupId"),
     ]
     private static let sentMessage = [
-        Member("MessageId"), Member("MD5OfMessageBody"), Member("MD5OfMessageAttributes"),
-        Member("MD5OfMessageSystemAttributes"), Member("SequenceNumber"),
+        Member("MessageId"), Member("MD5OfMessageBody", .validText),
+        Member("MD5OfMessageAttributes"), Member("MD5OfMessageSystemAttributes"),
+        Member("SequenceNumber", .validText),
     ]
     private static let message = [
-        Member("MessageId"), Member("ReceiptHandle"), Member("MD5OfBody"), Member("Body"),
-        attributes, Member("MD5OfMessageAttributes"), messageAttributes,
+        Member("MessageId", .validText), Member("ReceiptHandle"), Member("MD5OfBody", .validText),
+        Member("Body", .validText), attributes, Member("MD5OfMessageAttributes"), messageAttributes,
     ]
     private static let moveTask = [
         Member("TaskHandle"), Member("Status"), Member("SourceArn"), Member("DestinationArn"),
@@ -92,7 +117,7 @@ package enum Operation: String, CaseIterable, Sendable {
 
     private func batch(of members: [Member]) -> [Member] {
         let entry = Shape.structure([Self.id] + members)
-        return [Self.queue, Member("Entries", .list(entry), as: "\(rawValue)RequestEntry")]
+        return [Self.queue, Member("Entries", .list(entry), as: "\(spelling)RequestEntry")]
     }
 
     private func batchResult(of members: [Member]) -> [Member] {
@@ -101,13 +126,42 @@ package enum Operation: String, CaseIterable, Sendable {
             Member(
                 "Successful",
                 .list(.structure([Self.id] + members)),
-                as: "\(rawValue)ResultEntry"
+                as: "\(spelling)ResultEntry"
             ),
             Member("Failed", .list(.structure(failure)), as: "BatchResultErrorEntry"),
         ]
     }
 
     // MARK: The table
+
+    private var spelling: String {
+        switch self {
+        case .addPermission: "AddPermission"
+        case .cancelMessageMoveTask: "CancelMessageMoveTask"
+        case .changeMessageVisibility: "ChangeMessageVisibility"
+        case .changeMessageVisibilityBatch: "ChangeMessageVisibilityBatch"
+        case .createQueue: "CreateQueue"
+        case .deleteMessage: "DeleteMessage"
+        case .deleteMessageBatch: "DeleteMessageBatch"
+        case .deleteQueue: "DeleteQueue"
+        case .getCallerIdentity: "GetCallerIdentity"
+        case .getQueueAttributes: "GetQueueAttributes"
+        case .getQueueURL: "GetQueueUrl"
+        case .listDeadLetterSourceQueues: "ListDeadLetterSourceQueues"
+        case .listMessageMoveTasks: "ListMessageMoveTasks"
+        case .listQueueTags: "ListQueueTags"
+        case .listQueues: "ListQueues"
+        case .purgeQueue: "PurgeQueue"
+        case .receiveMessage: "ReceiveMessage"
+        case .removePermission: "RemovePermission"
+        case .sendMessage: "SendMessage"
+        case .sendMessageBatch: "SendMessageBatch"
+        case .setQueueAttributes: "SetQueueAttributes"
+        case .startMessageMoveTask: "StartMessageMoveTask"
+        case .tagQueue: "TagQueue"
+        case .untagQueue: "UntagQueue"
+        }
+    }
 
     private var parameters: [Member] {
         switch self {

@@ -3,10 +3,12 @@ import WiberBase
 
 /// A request of SQS, with its parameters decoded.
 package struct Request: Sendable {
-    private static let targetStart = "AmazonSQS.".utf8
+    private static let targetStart: StaticString = "AmazonSQS."
+    private static let action: [Shape.Member] = [Shape.Member("Action")]
 
     package let operation: Operation
     package let parameters: Record
+    package let encoding: Encoding
     private let path: ArraySlice<UInt8>
 
     /// Decodes a request for which ``RequestHead/isSQS`` holds.
@@ -14,16 +16,17 @@ package struct Request: Sendable {
     /// - Throws: An error of SQS if the request is malformed, or lacks a required parameter.
     package init(_ head: RequestHead, body: UnsafeRawBufferPointer) throws(Problem) {
         // An image on another website must not be able to change a queue.
-        guard head.method.elementsEqual("POST".utf8) else {
+        guard head.verb == .post else {
             throw Problem(.unsupportedOperation, "Wiber serves SQS only with POST. Use an SDK.")
         }
         path = head.path
-        switch Encoding(head) {
+        encoding = Encoding(head)
+        switch encoding {
         case .json:
             let target = head["x-amz-target"]
-            let isOwn = target?.starts(with: Self.targetStart) == true
+            let isOwn = target?.starts(withText: Self.targetStart) == true
             guard isOwn || target == nil else { throw Self.unknown(target ?? []) }
-            operation = try Self.operation(target?.dropFirst(Self.targetStart.count))
+            operation = try Self.operation(target?.dropFirst(Self.targetStart.utf8CodeUnitCount))
             guard operation != .getCallerIdentity else { throw Self.unknown(target ?? []) }
             parameters = try JSONDecoder.decode(body, as: operation.input)
         case .query:
@@ -46,7 +49,7 @@ package struct Request: Sendable {
     }
 
     private static func decode(_ form: QueryForm) throws(Problem) -> (Operation, Record) {
-        let action = try form.decode(as: [Shape.Member("Action")]).bytes("Action")
+        let action = try form.decode(as: action).bytes("Action")
         let operation = try operation(action?[...])
         return (operation, try form.decode(as: operation.input))
     }
@@ -58,7 +61,7 @@ package struct Request: Sendable {
                 + " does. Wiber's own routes start with /v1/."
             throw Problem(.missingAction, text)
         }
-        guard let operation = Operation(rawValue: name.shown) else { throw unknown(name) }
+        guard let operation = name.withUnsafeBytes(Operation.init) else { throw unknown(name) }
         return operation
     }
 

@@ -1,4 +1,3 @@
-import WiberAppProtocol
 package import WiberBase
 
 /// The IDs of messages and of requests, which clients expect to be UUIDs (RFC 9562).
@@ -16,29 +15,19 @@ package enum MessageID {
     private static func uuid(_ digest: Digest128, version: UInt64) -> [UInt8] {
         let high = digest.high & ~0xf000 | version << 12
         let low = digest.low >> 2 | 1 << 63
-        var text = withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) {
-            Hexadecimal.encode(Array($0))
-        }
-        for position in dashes { text.insert(UInt8(ascii: "-"), at: position) }
-        return text
-    }
-
-    /// Returns the `SequenceNumber` of a job with a UUID, which is its first timestamp.
-    package static func sequenceNumber(ofJob id: [UInt8]) -> [UInt8]? {
-        JobUUID(text: id).map { Array("\($0.created.rawValue)".utf8) }
+        return JobUUID(high: high, low: low).text
     }
 
     /// Whether a job's ID can be that of a message, because no other tenant can predict it.
-    static func isRandomUUID(_ id: [UInt8]) -> Bool { isUUID(id) && "478".utf8.contains(id[14]) }
-
-    static func isUUID(_ id: [UInt8]) -> Bool {
-        id.count == 36
-            && id.indices.allSatisfy { index in
-                dashes.contains(index)
-                    ? id[index] == UInt8(ascii: "-")
-                    : id[index].isAlphanumeric && id[index].lowercased <= UInt8(ascii: "f")
-            }
+    static func isRandomUUID(_ id: [UInt8]) -> Bool {
+        isUUID(id) && (id[14] == 0x34 || id[14] == 0x37 || id[14] == 0x38)
     }
 
-    private static let dashes = [8, 13, 18, 23]
+    static func isUUID(_ id: [UInt8]) -> Bool {
+        id.count == JobUUID.textLength
+            && id.indices.allSatisfy { index in
+                index == 8 || index == 13 || index == 18 || index == 23
+                    ? id[index] == UInt8(ascii: "-") : Hexadecimal.value(of: id[index]) != nil
+            }
+    }
 }

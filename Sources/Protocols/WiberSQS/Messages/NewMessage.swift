@@ -21,7 +21,7 @@ package struct NewMessage: Sendable {
     /// The job's key.
     package let key: [UInt8]
     /// The checksums, which are a part of the result.
-    package let checksums: Record
+    private let checksums: (body: [UInt8], attributes: [UInt8]?, trace: [UInt8]?)
     private let options: SendOptions
     /// The header lines that do not depend on the queue, each after a line end.
     private let lines: [UInt8]
@@ -41,13 +41,10 @@ package struct NewMessage: Sendable {
         let attributes = try Self.attributes(in: entry)
         let trace = try Self.trace(in: entry)
         size = attributes.reduce(body.count) { $0 + $1.size }
-        checksums = [
-            "MD5OfMessageBody": .bytes(hashes.checksum(of: body)),
-            "MD5OfMessageAttributes":
-                MessageAttribute.checksum(of: attributes, hashes).map(Datum.bytes),
-            "MD5OfMessageSystemAttributes":
-                MessageAttribute.checksum(of: trace, hashes).map(Datum.bytes),
-        ]
+        checksums = (
+            hashes.checksum(of: body), MessageAttribute.checksum(of: attributes, hashes),
+            MessageAttribute.checksum(of: trace, hashes)
+        )
         var traceLine: [UInt8] = []
         for attribute in trace {
             traceLine.startLine(of: .sqsTrace)
@@ -57,7 +54,7 @@ package struct NewMessage: Sendable {
             attributes,
             bytesMax: Self.attributeBytesMax - traceLine.count
         )
-        lines = stored.lines + traceLine
+        lines = traceLine.isEmpty ? stored.lines : stored.lines + traceLine
         appended = stored.appended
         if trace.isEmpty, !requestTrace.isEmpty, XMLText.isValid(requestTrace),
             case let text = MessageAttribute.escaped(requestTrace),
@@ -95,43 +92,67 @@ package struct NewMessage: Sendable {
 
     /// Returns the size of the bodies and the attributes of some entries, even of invalid ones.
     package static func size(of entries: [Record]) -> Int {
-        entries.reduce(0) { total, entry in
-            let attributes = entry.record("MessageAttributes").entries.map { attribute in
-                let parts = attribute.value.record?.entries ?? []
-                return parts.reduce(attribute.name.utf8.count) { $0 + ($1.value.bytes?.count ?? 0) }
+        var size: Int = 0
+        for entry in entries {
+            size += entry.bytes("MessageBody")?.count ?? 0
+            for attribute in entry.record("MessageAttributes").entries {
+                let parts: [Record.Entry] = attribute.value.record?.entries ?? []
+                size += parts.reduce(attribute.name.utf8.count) {
+                    $0 + ($1.value.bytes?.count ?? 0)
+                }
             }
-            return total + attributes.reduce(entry.bytes("MessageBody")?.count ?? 0, +)
         }
+        return size
     }
 
-    /// The bytes that tell this message from a different one.
-    package var fingerprint: [UInt8] {
-        let bytes: [UInt8] = key + lines + delayLine + (checksums.bytes("MD5OfMessageBody") ?? [])
-        return appended.isEmpty ? bytes : bytes + (checksums.bytes("MD5OfMessageAttributes") ?? [])
+    /// Returns the result of the send; `created` is the job's first timestamp in a FIFO queue.
+    package func result(id: [UInt8], created: Timestamp?) -> Record {
+        var record: Record = Record(capacity: 4)
+        record.add(ResultName.checksumOfSentBody, .bytes(checksums.body))
+        if let sum = checksums.attributes { record.add("MD5OfMessageAttributes", .bytes(sum)) }
+        if let sum = checksums.trace { record.add("MD5OfMessageSystemAttributes", .bytes(sum)) }
+        record.add(ResultName.messageID, .bytes(id))
+        guard let created else { return record }
+        var number: [UInt8] = []
+        number.appendDecimal(created.rawValue)
+        record.add(ResultName.sequenceNumber, .bytes(number))
+        return record
     }
 
-    private var delayLine: [UInt8] {
-        guard let delay = options.delay else { return [] }
-        var line: [UInt8] = []
-        line.startLine(of: .delay)
-        return line + "\(delay)s".utf8
+    /// Appends the bytes that tell this message from a different one.
+    ///
+    /// They must be the same in every release, because an SDK can repeat a request on any node.
+    package func appendFingerprint(to bytes: inout [UInt8]) {
+        bytes += key
+        bytes += lines
+        appendDelayLine(to: &bytes)
+        bytes += checksums.body
+        if !appended.isEmpty { bytes += checksums.attributes ?? [] }
     }
 
-    /// Returns the job's header block.
+    private func appendDelayLine(to block: inout [UInt8]) {
+        guard let delay = options.delay else { return }
+        block.startLine(of: .delay)
+        block.appendDecimal(delay)
+        block.append(UInt8(ascii: "s"))
+    }
+
+    /// Appends the job's header block, which starts with `NATS/1.0`.
     ///
     /// - Parameters:
+    ///   - block: The output.
     ///   - id: The ID by which the queue recognizes a repetition.
     ///   - sender: The user's name.
     ///   - hasKey: Whether the queue gives its jobs a key.
     ///   - isFIFO: Whether the queue is a FIFO queue, whose own delay a message cannot replace.
-    /// - Returns: A block that starts with `NATS/1.0`.
-    package func headers(
+    package func appendHeaders(
+        to block: inout [UInt8],
         id: [UInt8],
         sender: ByteString?,
         hasKey: Bool,
         isFIFO: Bool = false
-    ) -> [UInt8] {
-        var block = Array("NATS/1.0".utf8)
+    ) {
+        block.appendLiteral("NATS/1.0")
         block.startLine(of: .id)
         block += id
         if isFIFO {
@@ -148,8 +169,8 @@ package struct NewMessage: Sendable {
         }
         block += lines
         block += requestTraceLine
-        if !isFIFO { block += delayLine }
-        return block + "\r\n\r\n".utf8
+        if !isFIFO { appendDelayLine(to: &block) }
+        block.appendLiteral("\r\n\r\n")
     }
 
     private static func body(in entry: Record) throws(Problem) -> [UInt8] {

@@ -30,10 +30,18 @@ package struct DeliveredJob {
     }
 
     /// The job that the leader has sent before this one, with the same key and to the same pull.
-    package var predecessor: UInt64? { value(of: .follows).flatMap { UInt64($0[...].shown) } }
+    package var predecessor: UInt64? { number(in: .follows) }
 
     fileprivate func value(of header: Header) -> [UInt8]? {
         headers.withUnsafeBytes { NATSHeaders.bytes(of: header, in: $0) }
+    }
+
+    fileprivate func number(in header: Header) -> UInt64? {
+        headers.withUnsafeBytes { headers in
+            NATSHeaders.value(of: header, in: headers).flatMap {
+                UInt64(String(decoding: $0, as: UTF8.self))
+            }
+        }
     }
 
     fileprivate func text(of header: Header) -> [UInt8]? {
@@ -47,7 +55,7 @@ package struct DeliveredJob {
 
     /// Returns a header that has nanoseconds in milliseconds.
     fileprivate func milliseconds(of header: Header) -> [UInt8]? {
-        value(of: header).flatMap { UInt64($0[...].shown) }.map { Array("\($0 / 1_000_000)".utf8) }
+        number(in: header).map { Array("\($0 / 1_000_000)".utf8) }
     }
 }
 
@@ -75,13 +83,20 @@ package struct ReceiveParameters: Sendable {
         if let attemptID { try MessageGroup.check(attemptID, of: "ReceiveRequestAttemptId") }
         let names =
             parameters.list("AttributeNames") + parameters.list("MessageSystemAttributeNames")
-        systemNames = names.compactMap(\.bytes).filter { $0.count <= 64 }
+        systemNames = names.compactMap { $0.bytes }.filter { $0.count <= 64 }
         attributeNames =
-            parameters.list("MessageAttributeNames").compactMap(\.bytes).filter { $0.count <= 258 }
+            parameters.list("MessageAttributeNames").compactMap { $0.bytes }.filter {
+                $0.count <= 258
+            }
     }
 
     /// Whether a message may need the times of its job's creation and first delivery.
     package var wantsTimes: Bool { !systemNames.isEmpty }
+
+    /// Returns the result with some elements from ``message(of:_:)``.
+    package static func result(_ messages: [Datum]) -> Record {
+        [ResultName.messages: messages.isEmpty ? nil : .list(messages)]
+    }
 
     /// Returns an element of the result `Messages`.
     package func message(of job: DeliveredJob, _ hashes: Hashes) -> Record {
@@ -102,19 +117,23 @@ package struct ReceiveParameters: Sendable {
             if wants(own) { add(own) }
             id = MessageID.derived(from: id, key: job.key, hashes)
         }
+        var message: Record = Record(capacity: 5)
+        message.add(ResultName.messageID, .bytes(id))
+        message.add(ResultName.receipt, .bytes(job.receipt.utf8))
+        message.add(ResultName.checksumOfBody, .bytes(hashes.checksum(of: body)))
+        message.add(ResultName.body, .bytes(body))
+        let system: Record = systemAttributes(of: job)
+        message.add(ResultName.attributes, system.isEmpty ? nil : .record(system))
+        guard let checksum = MessageAttribute.checksum(of: attributes, hashes) else {
+            return message
+        }
         var map: Record = [:]
         for attribute in attributes {
             map.add(ByteString(bytes: attribute.name), .record(attribute.record))
         }
-        let system = systemAttributes(of: job)
-        return [
-            "MessageId": .bytes(id), "ReceiptHandle": .text(job.receipt),
-            "MD5OfBody": .bytes(hashes.checksum(of: body)), "Body": .bytes(body),
-            "Attributes": system.isEmpty ? nil : .record(system),
-            "MD5OfMessageAttributes":
-                MessageAttribute.checksum(of: attributes, hashes).map(Datum.bytes),
-            "MessageAttributes": map.isEmpty ? nil : .record(map),
-        ]
+        message.add("MD5OfMessageAttributes", .bytes(checksum))
+        message.add("MessageAttributes", .record(map))
+        return message
     }
 
     private func systemAttributes(of job: DeliveredJob) -> Record {
@@ -128,7 +147,7 @@ package struct ReceiveParameters: Sendable {
         }
         add("SenderId", job.text(of: .sqsSender) ?? Array(Site.accountID.utf8))
         add("SentTimestamp", job.milliseconds(of: .jobCreated))
-        let earlier = job.value(of: .movedDeliveries).flatMap { UInt64($0[...].shown) } ?? 0
+        let earlier = job.number(in: .movedDeliveries) ?? 0
         add("ApproximateReceiveCount", Array("\(job.count &+ earlier)".utf8))
         add("DeadLetterQueueSourceArn", job.sourceARN)
         add("ApproximateFirstReceiveTimestamp", job.milliseconds(of: .firstDelivery))

@@ -25,6 +25,7 @@ struct StoredAttributes {
         _ attributes: [MessageAttribute],
         bytesMax: Int
     ) -> (lines: [UInt8], appended: [UInt8]) {
+        guard !attributes.isEmpty else { return ([], []) }
         var lines: [[UInt8]] = attributes.map { $0.line(isAppended: false) }
         var moved: [Int] = []
         var excess: Int = lines.reduce(-bytesMax) { $0 + $1.count }
@@ -41,11 +42,19 @@ struct StoredAttributes {
     /// Reads a job of any publisher, whose payload stays whole if the stated lengths leave no body.
     init(headers: [UInt8], payload: [UInt8]) {
         body = payload
-        let start = Header.sqsAttribute.utf8
-        for line in headers.split(separator: UInt8(ascii: "\n")) where line.starts(with: start) {
-            let name = line.dropFirst(start.count).prefix { $0 != UInt8(ascii: ":") }
-            let rest = line.dropFirst(start.count + name.count + 1)
-            fields.append(Field(name: name, header: rest.prefix { $0 != 13 }.trimmed))
+        headers.withUnsafeBytes { bytes in
+            let prefix: UnsafeRawBufferPointer = Header.sqsAttribute.utf8
+            var start: Int = 0
+            while start < bytes.count {
+                let end: Int = ByteSearch.firstIndex(of: 10, in: bytes, from: start) ?? bytes.count
+                defer { start = end + 1 }
+                guard UnsafeRawBufferPointer(rebasing: bytes[start..<end]).starts(withBytes: prefix)
+                else { continue }
+                let line: ArraySlice<UInt8> = headers[(start + prefix.count)..<end]
+                let name: ArraySlice<UInt8> = line.prefix { $0 != UInt8(ascii: ":") }
+                let rest: ArraySlice<UInt8> = line.dropFirst(name.count + 1)
+                fields.append(Field(name: name, header: rest.prefix { $0 != 13 }.trimmed))
+            }
         }
         var cut: [Field] = fields
         var end: Int = payload.count

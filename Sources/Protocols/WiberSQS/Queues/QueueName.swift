@@ -8,7 +8,8 @@ package import WiberBase
 package struct QueueName: Equatable, Sendable, CustomStringConvertible {
     private static let fifoEnd = Array(".fifo".utf8)
     private static let mark = UInt8(ascii: "~")
-    private static let reservedStarts = TopicKind.allCases.map(\.namePrefix).filter { !$0.isEmpty }
+    private static let reservedStarts: [[UInt8]] =
+        TopicKind.allCases.map { Array($0.namePrefix.utf8) }.filter { !$0.isEmpty }
 
     package let name: ByteString
     package let topic: ByteString
@@ -19,10 +20,10 @@ package struct QueueName: Equatable, Sendable, CustomStringConvertible {
         var bytes = Array(text)
         let isFIFO = bytes.suffix(Self.fifoEnd.count) == Self.fifoEnd[...]
         let stem = bytes.dropLast(isFIFO ? Self.fifoEnd.count : 0)
-        guard !stem.isEmpty, stem.allSatisfy(\.isNameCharacter) else { return nil }
+        guard !stem.isEmpty, stem.allSatisfy({ $0.isNameCharacter }) else { return nil }
         name = ByteString(bytes: bytes)
         if isFIFO { bytes[stem.count] = Self.mark }
-        let isReserved = Self.reservedStarts.contains { bytes.starts(with: $0.utf8) }
+        let isReserved = Self.reservedStarts.contains { bytes.starts(with: $0) }
         topic = ByteString(bytes: isReserved ? [Self.mark] + bytes : bytes)
     }
 
@@ -40,8 +41,10 @@ package struct QueueName: Equatable, Sendable, CustomStringConvertible {
     /// - Throws: `QueueDoesNotExist` if the name is invalid.
     package init(address: ArraySlice<UInt8>) throws(Problem) {
         let text = address.last == UInt8(ascii: "/") ? address.dropLast() : address
-        let end = text.suffix(128).reversed().prefix { !"/:".utf8.contains($0) }.reversed()
-        guard let name = QueueName(end) else { throw Self.missing(Array(end)[...]) }
+        let tail: ArraySlice<UInt8> = text.suffix(128)
+        let separator: Int? = tail.lastIndex { $0 == UInt8(ascii: "/") || $0 == UInt8(ascii: ":") }
+        let end: ArraySlice<UInt8> = separator.map { tail[($0 + 1)...] } ?? tail
+        guard let name = QueueName(end) else { throw Self.missing(end) }
         self = name
     }
 
@@ -49,6 +52,16 @@ package struct QueueName: Equatable, Sendable, CustomStringConvertible {
     package var isFIFO: Bool { name.utf8.contains(UInt8(ascii: ".")) }
 
     package var description: String { name.text }
+
+    /// Returns the subject of the queue's jobs with a key.
+    package func subject(forKey key: [UInt8]) -> [UInt8] {
+        var subject: [UInt8] = []
+        subject.reserveCapacity(topic.utf8.count + 1 + key.count)
+        subject += topic.utf8
+        subject.append(UInt8(ascii: "."))
+        subject += key
+        return subject
+    }
 
     /// Returns the queue's URL for a scheme and a host.
     package func url(under root: String) -> String { "\(root)/\(Site.accountID)/\(name)" }

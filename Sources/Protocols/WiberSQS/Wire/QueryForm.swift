@@ -63,7 +63,7 @@ struct QueryForm {
         _ name: ByteString
     ) throws(Problem) -> Datum {
         switch shape {
-        case .text: return .bytes(try text(pairs, name))
+        case .text, .validText: return .bytes(try text(pairs, name))
         case .binary:
             guard let data = Base64.decode(try text(pairs, name)) else {
                 throw .invalid("Invalid \(name): use base64.")
@@ -120,8 +120,7 @@ struct QueryForm {
     }
 
     private static func unescaped(_ text: UnsafeRawBufferPointer) throws(Problem) -> [UInt8] {
-        let spaced = text.map { $0 == UInt8(ascii: "+") ? 0x20 : $0 }
-        guard let decoded = Escaping.percent.decode(spaced[...]) else {
+        guard let decoded = Escaping.percent.decode(text, space: UInt8(ascii: "+")) else {
             throw .invalid("The form has a malformed escape. Write a percent sign as %25.")
         }
         return decoded

@@ -31,6 +31,9 @@ package struct Record: Equatable, Sendable, ExpressibleByDictionaryLiteral {
         for (name, value) in members { add(name, value) }
     }
 
+    /// Creates an empty record with space for some entries.
+    init(capacity: Int) { entries.reserveCapacity(capacity) }
+
     package var isEmpty: Bool { entries.isEmpty }
 
     /// Appends an entry, unless its value is `nil`.
@@ -39,11 +42,8 @@ package struct Record: Equatable, Sendable, ExpressibleByDictionaryLiteral {
     }
 
     package subscript(name: StaticString) -> Datum? {
-        let bytes = UnsafeBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount)
-        return entries.first {
-            $0.name.utf8.count == bytes.count && $0.name.utf8.elementsEqual(bytes)
-        }?
-        .value
+        let bytes = UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount)
+        return entries.indices.first { entries[$0].name.equals(bytes) }.map { entries[$0].value }
     }
 
     /// A text or binary data; `nil` if the member is missing.
@@ -72,5 +72,27 @@ package struct Record: Equatable, Sendable, ExpressibleByDictionaryLiteral {
             )
         }
         return number
+    }
+}
+
+/// The names in the results for each message, because a literal would be copied at each use.
+enum ResultName {
+    static let id: ByteString = "Id"
+    static let successful: ByteString = "Successful"
+    static let failed: ByteString = "Failed"
+    static let messages: ByteString = "Messages"
+    static let messageID: ByteString = "MessageId"
+    static let sequenceNumber: ByteString = "SequenceNumber"
+    static let checksumOfSentBody: ByteString = "MD5OfMessageBody"
+    static let receipt: ByteString = "ReceiptHandle"
+    static let checksumOfBody: ByteString = "MD5OfBody"
+    static let body: ByteString = "Body"
+    static let attributes: ByteString = "Attributes"
+}
+
+extension ByteString {
+    @inline(__always)
+    func equals(_ other: UnsafeRawBufferPointer) -> Bool {
+        utf8.count == other.count && utf8.withUnsafeBytes { $0.starts(withBytes: other) }
     }
 }

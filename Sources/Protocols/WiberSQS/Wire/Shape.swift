@@ -4,6 +4,8 @@ package import WiberBase
 /// The type of a ``Datum``, with the names that it has in the two encodings.
 package indirect enum Shape: Sendable {
     case text
+    /// A text that needs no repair in a result, because its source has checked it.
+    case validText
     case binary
     case number
     case flag
@@ -44,11 +46,24 @@ package indirect enum Shape: Sendable {
 }
 
 extension [Shape.Member] {
+    /// Returns the position of the member with a name in JSON.
+    func position(of name: UnsafeRawBufferPointer) -> Int? {
+        indices.first { self[$0].name.equals(name) }
+    }
+
+    /// Returns the position of the member for an entry of a result.
+    func position(of name: ByteString) -> Int? {
+        let position: Int? = name.utf8.withUnsafeBytes { self.position(of: $0) }
+        invariant(position != nil, "a result has only the members of its operation")
+        return position
+    }
+
     /// Refuses a structure that lacks a required member.
     func checkRequired(in record: Record) throws(Problem) {
-        for member in self
-        where member.isRequired && !record.entries.contains(where: { $0.name == member.name }) {
-            throw Problem(.missingParameter, "The request must have the parameter \(member.name).")
+        for index in indices where self[index].isRequired {
+            let name: ByteString = self[index].name
+            if record.entries.contains(where: { $0.name == name }) { continue }
+            throw Problem(.missingParameter, "The request must have the parameter \(name).")
         }
     }
 }

@@ -73,17 +73,15 @@ struct XMLWriter {
 
     mutating func members(_ members: [Shape.Member], of record: Record) {
         for entry in record.entries {
-            guard let member = members.first(where: { $0.name == entry.name }) else {
-                invariant(false, "a result has only the members of its operation")
-                continue
-            }
-            write(entry.value, as: member.shape, named: member.queryName)
+            guard let position = members.position(of: entry.name) else { continue }
+            write(entry.value, as: members[position].shape, named: members[position].queryName)
         }
     }
 
     private mutating func write(_ value: Datum, as shape: Shape, named name: ByteString) {
         switch (value, shape) {
         case (.bytes(let data), .binary): element(name, text: Base64.encode(data))
+        case (.bytes(let text), .validText): element(name) { $0.escape(text) }
         case (.bytes(let text), _): element(name, text: text)
         case (.number(let number), _): element(name, text: Array("\(number)".utf8))
         case (.flag(let flag), _): element(name, text: Array("\(flag)".utf8))

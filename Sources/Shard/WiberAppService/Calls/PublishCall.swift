@@ -53,7 +53,7 @@ enum PublishCall {
                 if stored.isDelayed { json.field("delayed", true) }
                 if stored.isJob {
                     let id =
-                        stored.jobID ?? headers.withUnsafeBytes {
+                        stored.jobID?.text ?? headers.withUnsafeBytes {
                             NATSHeaders.bytes(of: .uniqueID, in: $0)
                                 ?? NATSHeaders.bytes(of: .id, in: $0)
                         }

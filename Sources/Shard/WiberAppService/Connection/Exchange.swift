@@ -22,7 +22,7 @@ final class Exchange {
         var isDelayed = false
         var isJob = false
         /// The UUID of the job, or of the first one for a duplicate, if its queue has `ids: uuid`.
-        var jobID: [UInt8]?
+        var jobID: JobUUID?
         /// The new value, if the message is an increment.
         var value: String?
         var stamp: LogicalTime?
@@ -336,43 +336,32 @@ final class Exchange {
         if MessageFields.hasIdempotencyKey(head), context.meta.level >= .release05 {
             headers = RequestHash.adding(to: headers, subject: subject, payload: payload)
         }
-        return try store(
-            subject,
-            headers: headers,
-            checked: payload,
-            onlyIn: nil,
-            completion: completion
-        )
-    }
-
-    /// Does the same for a message whose size the caller has checked, and maybe for one topic only.
-    ///
-    /// Several messages can be in flight.
-    func store(
-        _ subject: [UInt8],
-        headers: [UInt8],
-        checked payload: UnsafeRawBufferPointer,
-        onlyIn topic: GroupID?,
-        completion: @escaping (StoreResult) -> Void
-    ) throws(Problem) -> Bool {
         let outcome = subject.withUnsafeBytes { subject in
             headers.withUnsafeBytes { headers in
                 let block = headers.isEmpty ? nil : headers
                 let message = NATSPublish(subject: subject, headers: block, payload: payload)
-                return Result { () throws(Refusal) in try client.store(message, onlyIn: topic) }
+                return Result { () throws(Refusal) in try client.store(message) }
             }
         }
         guard let numbers = try outcome.mapError(Problem.init).get() else { return false }
+        try awaitStore(numbers, then: completion)
+        return true
+    }
+
+    /// Calls `completion` with the outcome of one published message, of which several can be in flight.
+    func awaitStore(
+        _ numbers: Range<UInt64>,
+        then completion: @escaping (StoreResult) -> Void
+    ) throws(Problem) {
         guard !numbers.isEmpty else {
             let text = "The subject leads to a service of another account, and no topic stores it."
             throw Problem(502, "not_stored", text)
         }
-        guard !isOver else { return true }
+        guard !isOver else { return }
         stores.append(
             PendingStore(numbers: numbers, completion: completion, missingCount: numbers.count)
         )
         setDeadline(in: Self.storeTime) { [self] in fail(Self.unknownOutcome) }
-        return true
     }
 
     func didStore(_ run: StoredRun) {
@@ -416,7 +405,7 @@ final class Exchange {
         case .named(let sequence, let isDuplicate, let job, let stamp):
             stored.sequence = sequence
             stored.isDuplicate = isDuplicate
-            stored.jobID = job.text
+            stored.jobID = job
             stored.stamp = stamp
         case .valued(let sequence, let value, let stamp):
             (stored.sequence, stored.value, stored.stamp) = (sequence, value, stamp)
@@ -444,7 +433,7 @@ final class Exchange {
 
 extension Problem {
     /// Explains why the gate has not admitted a message.
-    fileprivate init(_ refusal: Refusal) {
+    init(_ refusal: Refusal) {
         switch refusal {
         case .subject(let subject), .reply(let subject), .traceDestination(let subject):
             self = .needsPermission(toPublishTo: subject)

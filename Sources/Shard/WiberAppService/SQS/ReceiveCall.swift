@@ -32,11 +32,11 @@ final class ReceiveCall {
         request.lease = reader.visibility.map { Instant.Span.seconds($0).nanoseconds }
         request.wantsTimes = reader.wantsTimes
         request.diesLate = true
-        let given = reader.attemptID ?? call.invocationID.map { Array($0) }
-        let digest =
-            given?.withUnsafeBytes(call.shard.digester)
-            ?? Digest128(high: call.shard.random.next(), low: call.shard.random.next())
-        request.id = ByteString(bytes: MessageID.uuid(digest))
+        let digester: Digester = call.shard.digester
+        let digest: Digest128? =
+            reader.attemptID?.withUnsafeBytes(digester)
+            ?? call.invocationID?.withUnsafeBytes(digester)
+        request.id = ByteString(bytes: digest.map(MessageID.uuid) ?? call.randomUUID())
         call.exchange.client.nameWorker("")
     }
 
@@ -68,15 +68,14 @@ final class ReceiveCall {
 
     /// Returns `nil` for a job that would break the order, for example because its predecessor was lost.
     private func message(of reply: JetStreamReply, _ receipt: Receipt, keyToken: Int) -> Datum? {
-        let tokens = reply.subject.split(separator: UInt8(ascii: "."))
         var job = DeliveredJob(
-            key: tokens.indices.contains(keyToken - 1) ? Array(tokens[keyToken - 1]) : nil,
+            key: Self.token(keyToken, of: reply.subject),
             headers: reply.headers,
             payload: reply.payload,
             receipt: (request.takesKeyBatches ? receipt.withoutCounts() : receipt).text,
             count: receipt.delivery.count
         )
-        job.site = call.site
+        if request.wantsTimes { job.site = call.site }
         job.isFIFO = request.takesKeyBatches
         if job.isFIFO {
             if let predecessor = job.predecessor, !sequences.contains(predecessor) { return nil }
@@ -89,11 +88,24 @@ final class ReceiveCall {
         return .record(reader.message(of: job, call.shard.hashes))
     }
 
+    /// Returns a token of a subject, counted from 1.
+    private static func token(_ number: Int, of subject: [UInt8]) -> [UInt8]? {
+        guard number > 0 else { return nil }
+        return subject.withUnsafeBytes { bytes in
+            var (start, end): (Int, Int) = (0, -1)
+            for _ in 0..<number {
+                guard end < bytes.count else { return nil }
+                start = end + 1
+                end = ByteSearch.firstIndex(of: 0x2e, in: bytes, from: start) ?? bytes.count
+            }
+            return Array(UnsafeRawBufferPointer(rebasing: bytes[start..<end]))
+        }
+    }
+
     private func finish(_ result: Result<[Datum?], Problem>) {
         switch result {
         case .success(let items):
-            let messages = items.compactMap(\.self)
-            call.respond(["Messages": messages.isEmpty ? nil : .list(messages)])
+            call.respond(ReceiveParameters.result(items.compactMap(\.self)))
         case .failure(let problem):
             call.exchange.abandonPull()
             call.exchange.permissionsChanged = nil

@@ -43,7 +43,7 @@ final class SQSCall {
     }
 
     private func perform() throws(Problem) {
-        if request.operation != .getCallerIdentity, Encoding(exchange.head) == .query,
+        if request.operation != .getCallerIdentity, request.encoding == .query,
             (try? RequestSignature(exchange.head))?.isForSTS == true
         {
             let text =
@@ -96,9 +96,10 @@ final class SQSCall {
         return id?.isEmpty == false ? id : nil
     }
 
+    func randomUUID() -> [UInt8] { exchange.context.writer.sqs.randomUUID() }
+
     func respond(_ result: Record = [:]) {
-        let writer = exchange.context.writer.sqs
-        exchange.respond(writer.response(result, of: request.operation, to: exchange.head))
+        exchange.respond(exchange.context.writer.sqs.response(result, to: request))
     }
 
     // MARK: Time
@@ -143,8 +144,7 @@ final class SQSCall {
 
     /// Returns the account's topic for a queue, as far as this node knows.
     func topic(of name: QueueName) -> Group? {
-        let groups = exchange.context.groups
-        return groups.slot(named: name.topic.utf8, in: exchange.client.account).map { groups[$0] }
+        exchange.slot(named: name.topic.utf8).map { exchange.context.groups[$0] }
     }
 
     /// Calls `body` with an active queue; with `isCurrent`, it has all confirmed changes.
@@ -170,8 +170,10 @@ final class SQSCall {
     // MARK: Permissions
 
     /// Refuses a user who may not publish to `subject`, before it learns which queues exist.
-    func require(_ subject: [UInt8]) throws(Problem) {
-        guard !exchange.mayPublish(subject) else { return }
+    func require(_ wanted: @autoclosure () -> [UInt8]) throws(Problem) {
+        guard exchange.client.isRestricted, case let subject = wanted(),
+            !exchange.mayPublish(subject)
+        else { return }
         exchange.client.logDenial(of: subject)
         throw Problem(.accessDenied, Problem.needsPermission(toPublishTo: subject).detail + remedy)
     }

@@ -8,17 +8,39 @@ import WiberReplica
 import WiberSQS
 import WiberShardContext
 
-/// Performs `SendMessage` and its batch, as publishes that share a commit.
+/// Performs `SendMessage` and its batch, as one run of publishes
+/// (docs/design/sqs.md#sending-in-order).
 ///
-/// In a FIFO queue, a message is published only after the previous one of its group is confirmed.
-/// A failure or a repetition can then not change their order.
+/// In a FIFO queue, a message is published in the same run as the previous one of its group, or
+/// after that is confirmed. A failure or a repetition can then not change their order.
 final class SendCall {
+    /// Some groups of a batch, each with the bit of its first message.
+    private struct Groups: OptionSet {
+        let rawValue: UInt16
+    }
+
     private struct Entry {
+        enum State {
+            /// The message is new, or has waited only for an earlier one of its group.
+            case waiting
+            /// The message is published, maybe behind an earlier one of its group.
+            case inFlight(hasPredecessor: Bool)
+            /// The message has failed, but may be stored with another attempt.
+            case repeatable
+            /// The message is stored, or is invalid and certainly not stored.
+            case finished
+            /// The message has failed for good, and holds back the rest of its group.
+            case failed
+        }
+
         let index: Int
         let message: NewMessage
         let subject: [UInt8]
         /// The deduplication ID, which is the same in each repetition.
-        var id: [UInt8]
+        var id: [UInt8] = []
+        /// The message's group; in a standard queue, each message has its own.
+        var group: Groups = []
+        var state: State = .waiting
         var mayBeStored = false
     }
 
@@ -34,35 +56,31 @@ final class SendCall {
     private let name: QueueName
     private let batch: Batch
     private var outcomes: [Batch.Outcome]
-    /// The messages that are not stored yet, but may be with another attempt.
-    private var unsent: [Entry] = []
-    /// The messages that wait for an earlier one of their group, in order.
-    private var held: [Entry] = []
+    /// The valid messages, in order.
+    private var entries: [Entry] = []
     private var inFlightCount = 0
-    /// Whether the present attempt has let a held message go, so that the next one needs no pause.
-    private var hasReleased = false
-    /// The queue's settings at the first attempt.
-    private var settings: JobQueue?
+    /// Whether the queue was a FIFO queue at the first attempt; `nil` before that.
+    private var isFIFO: Bool?
 
     init(_ call: SQSCall) throws(Problem) {
         self.call = call
         name = try call.request.queue()
         batch = try Batch(call.request)
-        outcomes = batch.entries.map { _ in .failure(Exchange.silence) }
+        outcomes = Array(repeating: .failure(Exchange.silence), count: batch.entries.count)
         let size = NewMessage.size(of: batch.entries)
         guard batch.isSingle || size <= NewMessage.bytesMax else {
             let text = "The messages of a batch exceed \(NewMessage.bytesMax) bytes. Send fewer."
             throw Problem(.batchRequestTooLong, text)
         }
         call.shard.work.charge(bytes: 16 * size + 2_048 * batch.entries.count)
-        let trace = Array(call.exchange.head["x-amzn-trace-id"] ?? [])
+        let trace: [UInt8] = call.exchange.head["x-amzn-trace-id"].map { Array($0) } ?? []
+        let hashes: Hashes = call.shard.hashes
+        entries.reserveCapacity(batch.entries.count)
         for (index, parameters) in batch.entries.enumerated() {
             do throws(Problem) {
-                let message = try NewMessage(parameters, requestTrace: trace, call.shard.hashes)
-                let subject = name.topic.utf8 + ".".utf8 + message.key
-                try call.require(subject)
-                let id = MessageID.uuid(digest(of: message, at: index))
-                unsent.append(Entry(index: index, message: message, subject: subject, id: id))
+                let message = try NewMessage(parameters, requestTrace: trace, hashes)
+                let subject: [UInt8] = try subject(forKey: message.key)
+                entries.append(Entry(index: index, message: message, subject: subject))
             } catch {
                 outcomes[index] = .failure(error)
             }
@@ -70,160 +88,231 @@ final class SendCall {
     }
 
     func start() throws(Problem) {
-        guard !unsent.isEmpty || !batch.isSingle && call.mayUse(name) else { return try respond() }
+        guard !entries.isEmpty || !batch.isSingle && call.mayUse(name) else { return try respond() }
         call.withQueue(name, store)
     }
 
-    private var isFIFO: Bool { settings?.isFIFO == true }
+    private func subject(forKey key: [UInt8]) throws(Problem) -> [UInt8] {
+        if let last = entries.last, last.message.key == key { return last.subject }
+        let subject: [UInt8] = name.subject(forKey: key)
+        try call.require(subject)
+        return subject
+    }
 
-    /// Returns a value that only a repetition of the same request has too.
-    private func digest(of message: NewMessage, at index: Int) -> Digest128 {
-        guard let invocation = call.invocationID else {
-            return Digest128(high: call.shard.random.next(), low: call.shard.random.next())
-        }
-        var bytes = (call.userName?.utf8 ?? []) + [0, UInt8(index)]
+    /// Returns an ID that only a repetition of the same request has too.
+    private func repetitionID(of entry: Entry, invocation: ArraySlice<UInt8>?) -> [UInt8] {
+        guard let invocation else { return call.randomUUID() }
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(256)
+        bytes += call.userName?.utf8 ?? []
+        bytes.append(0)
+        bytes.append(UInt8(entry.index))
         bytes += invocation
-        bytes += [0] + message.fingerprint
+        bytes.append(0)
+        entry.message.appendFingerprint(to: &bytes)
         if Mutant.sqsBatchSharesID.isOn { bytes = Array(invocation) }
         if Mutant.sqsRetryGetsNewID.isOn { bytes.appendInteger(call.end.nanoseconds) }
-        return bytes.withUnsafeBytes(call.shard.digester)
+        return MessageID.uuid(bytes.withUnsafeBytes(call.shard.digester))
     }
+
+    // MARK: An attempt
 
     private func store(in queue: Group) throws(Problem) {
         let keyToken = queue.configuration.stream.queue?.keyToken ?? 0
-        let state = call.exchange.context.meta.state
-        guard keyToken == 0 || keyToken == 2,
-            unsent.allSatisfy({
-                state.group(capturing: ByteString(bytes: $0.subject), in: queue.account) == queue.id
-            })
-        else {
+        guard keyToken == 0 || keyToken == 2, capturesAll(queue) else {
             let text =
                 "SQS can send only to a queue with the subjects \(name.topic).> and with the key"
                 + " subject:2 or none. Publish to queue \(name) with NATS or with /v1/publish."
             throw Problem(.unsupportedOperation, text)
         }
-        if settings == nil { try prepare(for: queue) }
-        let entries = unsent
-        unsent = []
-        // The last step must not begin before all publishes are under way.
-        inFlightCount = entries.count + 1
-        for entry in entries {
-            outcomes[entry.index] = .failure(Self.unknown)
-            do throws(Problem) {
-                try store(entry, in: queue.id, hasKey: keyToken > 0)
-            } catch {
-                didStore(entry, .failure(error))
+        if isFIFO == nil { try prepare(for: queue) }
+        // A leader of release 0.4 cannot tie a message to its predecessor.
+        var positions: ArraySlice<Int> =
+            unsent(onlyFirsts: call.exchange.context.meta.level < .release05)[...]
+        var jobs: JobBuffer = JobBuffer(for: positions.lazy.map { self.entries[$0].message })
+        let sender: ByteString? = call.userName
+        for position in positions {
+            let entry: Entry = entries[position]
+            jobs.append(entry.subject, payload: entry.message.payload) { block in
+                entry.message.appendHeaders(
+                    to: &block,
+                    id: entry.id,
+                    sender: sender,
+                    hasKey: keyToken > 0,
+                    isFIFO: isFIFO == true
+                )
             }
+        }
+        // The last step must not begin before all publishes are under way.
+        inFlightCount = 1
+        jobs.withPublishes { publishes in
+            var rest: ArraySlice<NATSPublish> = publishes[...]
+            while !rest.isEmpty { publishRun(from: &rest, at: &positions, in: queue.id) }
         }
         call.setDeadline(respond)
         didFinishPublish()
     }
 
-    /// Drops the messages that are invalid for a queue, and holds those that must wait.
+    private func capturesAll(_ queue: Group) -> Bool {
+        let pattern: [UInt8] = name.subject(forKey: [UInt8(ascii: ">")])
+        if queue.configuration.subjects.contains(where: { $0.utf8 == pattern }) { return true }
+        let state = call.exchange.context.meta.state
+        return entries.allSatisfy {
+            state.group(capturing: ByteString(bytes: $0.subject), in: queue.account) == queue.id
+        }
+    }
+
+    /// Refuses the messages that are invalid for a queue, and gives the others their IDs.
     private func prepare(for queue: Group) throws(Problem) {
         let settings = queue.configuration.stream.queue ?? JobQueue()
         try SendOptions.check(batch, for: settings)
         let sizeMax = min(queue.configuration.sqsMessageSizeMax, call.exchange.client.payloadMax)
-        self.settings = settings
-        var entries = exchange(&unsent, with: [])
+        let (level, hashes) = (call.exchange.context.meta.level, call.shard.hashes)
+        let invocation: ArraySlice<UInt8>? = call.invocationID
+        isFIFO = settings.isFIFO
         if Mutant.sqsGroupSentBackward.isOn, settings.isFIFO { entries.reverse() }
-        for var entry in entries {
+        for position in entries.indices {
+            let entry: Entry = entries[position]
+            let first: Int? =
+                settings.isFIFO ? entries.firstIndex { $0.subject == entry.subject } : nil
+            entries[position].group = Groups(rawValue: 1 << (first ?? position))
             do throws(Problem) {
                 guard entry.message.size <= sizeMax else { throw .messageTooLarge(limit: sizeMax) }
-                try entry.message.check(at: call.exchange.context.meta.level)
-                let id = try entry.message.deduplicationID(in: settings, call.shard.hashes)
-                if let id { entry.id = id }
-                if Mutant.sqsDedupIDIgnored.isOn {
-                    entry.id = MessageID.uuid(digest(of: entry.message, at: entry.index))
-                }
+                try entry.message.check(at: level)
+                var id: [UInt8]? = try entry.message.deduplicationID(in: settings, hashes)
+                if Mutant.sqsDedupIDIgnored.isOn { id = nil }
+                entries[position].id = id ?? repetitionID(of: entry, invocation: invocation)
             } catch {
                 outcomes[entry.index] = .failure(error)
-                continue
-            }
-            if isFIFO, unsent.contains(where: { $0.subject == entry.subject }) {
-                outcomes[entry.index] = .failure(Self.blocked)
-                held.append(entry)
-            } else {
-                unsent.append(entry)
+                entries[position].state = .finished
             }
         }
     }
 
-    private func store(_ entry: Entry, in queue: GroupID, hasKey: Bool) throws(Problem) {
-        let headers =
-            entry.message.headers(
-                id: entry.id,
-                sender: call.userName,
-                hasKey: hasKey,
-                isFIFO: isFIFO
-            )
-        let outcome = entry.message.payload.withUnsafeBytes { payload in
-            Result { () throws(Problem) in
-                try call.exchange.store(
-                    entry.subject,
-                    headers: headers,
-                    checked: payload,
-                    onlyIn: queue
-                ) {
-                    [self] in didStore(entry, $0)
-                }
+    /// Returns the positions of the messages for another attempt, or of each group's first one.
+    private func unsent(onlyFirsts: Bool) -> [Int] {
+        var (positions, closed): ([Int], Groups) = ([], [])
+        for position in entries.indices where !closed.contains(entries[position].group) {
+            switch entries[position].state {
+            case .finished: break
+            case .failed, .inFlight: closed.formUnion(entries[position].group)
+            case .waiting, .repeatable:
+                if positions.isEmpty { positions.reserveCapacity(entries.count) }
+                positions.append(position)
+                if onlyFirsts { closed.formUnion(entries[position].group) }
             }
         }
-        guard try outcome.get() else {
+        return positions
+    }
+
+    /// Publishes the first messages as a run, and removes them and the rest of their groups.
+    private func publishRun(
+        from publishes: inout ArraySlice<NATSPublish>,
+        at positions: inout ArraySlice<Int>,
+        in queue: GroupID
+    ) {
+        let result = Result { () throws(Problem) in try publish(publishes, in: queue) }
+        let count: Int = (try? result.get().count) ?? 1
+        var groups: Groups = []
+        for (offset, position) in positions.prefix(count).enumerated() {
+            let group: Groups = entries[position].group
+            entries[position].state = .inFlight(hasPredecessor: groups.contains(group))
+            outcomes[entries[position].index] = .failure(Self.unknown)
+            groups.formUnion(group)
+            inFlightCount += 1
+            do throws(Problem) {
+                let numbers: Range<UInt64> = try result.get().numbers
+                let own: Range<UInt64> = count == 1 ? numbers : numbers.dropFirst(offset).prefix(1)
+                try call.exchange.awaitStore(own) { [self] in didStore(at: position, $0) }
+            } catch {
+                didStore(at: position, .failure(error))
+            }
+        }
+        var rest: (publishes: ArraySlice<NATSPublish>, positions: ArraySlice<Int>) = ([], [])
+        for (publish, position) in zip(publishes.dropFirst(count), positions.dropFirst(count))
+        where !groups.contains(entries[position].group) {
+            rest.publishes.append(publish)
+            rest.positions.append(position)
+        }
+        (publishes, positions) = rest
+    }
+
+    private func publish(
+        _ publishes: ArraySlice<NATSPublish>,
+        in queue: GroupID
+    ) throws(Problem) -> (count: Int, numbers: Range<UInt64>) {
+        let client: RoutedClient = call.exchange.client
+        let result = Result { () throws(Refusal) in
+            try client.store(firstOf: publishes, onlyIn: queue, keepingOrder: isFIFO == true)
+        }
+        guard let run = try result.mapError(Problem.init).get() else {
             throw .unavailable("This node does not route the subject of queue \(name) yet.")
         }
+        return run
     }
 
-    private func didStore(_ entry: Entry, _ result: Exchange.StoreResult) {
+    // MARK: Outcomes
+
+    private func didStore(at position: Int, _ result: Exchange.StoreResult) {
         switch result {
         case .success(let stored):
-            var record = entry.message.checksums
-            record.add("MessageId", .bytes(stored.jobID ?? entry.id))
-            if isFIFO {
-                let number = stored.jobID.flatMap(MessageID.sequenceNumber)
-                record.add("SequenceNumber", number.map(Datum.bytes))
-            }
-            outcomes[entry.index] = .success(record)
-            release(after: entry)
-        case .failure(var problem):
-            // The next attempt finds out whether the queue is gone, or has only been replaced.
-            if Fault(problem) == .queueDoesNotExist { problem = .unavailable(problem.detail) }
-            var entry = entry
-            if problem.status == 504 { entry.mayBeStored = true }
-            // The refusal of a repetition says nothing about the attempts before it.
-            if entry.mayBeStored, Fault(problem) == .serviceUnavailable { problem = Self.unknown }
-            outcomes[entry.index] = .failure(problem)
-            if call.mayRepeat(after: problem) { unsent.append(entry) }
-            if Fault(problem) == .invalidParameterValue, !entry.mayBeStored {
-                release(after: entry)
-            }
+            let message: NewMessage = entries[position].message
+            let id: [UInt8] = stored.jobID?.text ?? entries[position].id
+            let created: Timestamp? = isFIFO == true ? stored.jobID?.created : nil
+            outcomes[entries[position].index] = .success(message.result(id: id, created: created))
+            entries[position].state = .finished
+        case .failure(let problem): didFail(at: position, with: problem)
         }
         didFinishPublish()
     }
 
-    /// Lets the next message of a group go with the next attempt.
-    private func release(after entry: Entry) {
-        guard let index = held.firstIndex(where: { $0.subject == entry.subject }) else { return }
-        let next = held.remove(at: index)
-        outcomes[next.index] = .failure(Exchange.silence)
-        unsent.append(next)
-        hasReleased = true
+    private func didFail(at position: Int, with cause: Problem) {
+        var problem: Problem = cause
+        if case .inFlight(hasPredecessor: true) = entries[position].state, cause.status == 412 {
+            (entries[position].state, problem) = (.waiting, Self.blocked)
+        } else if Fault(cause) == .queueDoesNotExist {
+            // The next attempt finds out whether the queue is gone, or has only been replaced.
+            problem = .unavailable(cause.detail)
+        }
+        if problem.status == 504 { entries[position].mayBeStored = true }
+        let entry: Entry = entries[position]
+        // The refusal of a repetition says nothing about the attempts before it.
+        if entry.mayBeStored, Fault(problem) == .serviceUnavailable { problem = Self.unknown }
+        outcomes[entry.index] = .failure(problem)
+        if case .waiting = entry.state { return }
+        let isInvalid: Bool = Fault(problem) == .invalidParameterValue && !entry.mayBeStored
+        entries[position].state =
+            call.mayRepeat(after: problem) ? .repeatable : isInvalid ? .finished : .failed
     }
 
     private func didFinishPublish() {
         inFlightCount -= 1
         guard inFlightCount == 0 else { return }
-        unsent.sort { $0.index < $1.index }
-        if exchange(&hasReleased, with: false), call.shard.now < call.end {
+        let firsts: [Int] = unsent(onlyFirsts: true)
+        let hasWaiting: Bool = firsts.contains {
+            if case .waiting = entries[$0].state { true } else { false }
+        }
+        if hasWaiting, call.shard.now < call.end {
             return call.exchange.later { [self] in call.exchange.attempt(start) }
         }
-        guard let first = unsent.first, case .failure(let problem) = outcomes[first.index],
+        guard let first = firsts.first, case .failure(let problem) = outcomes[entries[first].index],
             call.mayRepeat(after: problem)
         else { return call.exchange.attempt(respond) }
         call.recover(from: problem, with: start)
     }
 
-    private func respond() throws(Problem) { call.respond(try batch.result(outcomes)) }
+    private func respond() throws(Problem) {
+        var open: Groups = []
+        for entry in entries {
+            if case .finished = entry.state { continue }
+            if case .waiting = entry.state, !entry.mayBeStored {
+                let isBlocked: Bool = open.contains(entry.group)
+                outcomes[entry.index] = .failure(isBlocked ? Self.blocked : Exchange.silence)
+            }
+            open.formUnion(entry.group)
+        }
+        call.respond(try batch.result(outcomes))
+    }
 }
 
 extension TopicConfiguration {

@@ -138,6 +138,7 @@ final class PublishAdmission: TopicComponent {
             do throws(PublishRefusal) {
                 if let refusal { throw PublishRefusal(refusal) }
                 if awaitsWrite { throw PublishRefusal(.subjectsUnknown) }
+                try run.outcomes.requireSuccess(before: publishes[index].predecessorDistance)
                 let key = keys.isEmpty ? PublishRun.Key() : keys[index]
                 if publishes[index].body.isBatch {
                     try admit(batch: publishes[index].body, &context, &run.outcomes)

@@ -88,6 +88,16 @@ struct PublishBatch {
     }
 
     /// Adds a publish, which the caller must then ``assign(_:to:ticket:)`` to its client.
+    mutating func append(_ publish: PublishRun.Publish) {
+        guard publish.predecessorDistance > 0 else { return append(publish.body) }
+        withUnsafeBytes(of: publish.predecessorDistance) { distance in
+            var body: MessageBody = publish.body
+            body.internalID = distance
+            append(body)
+        }
+    }
+
+    /// Does the same for a publish without a predecessor.
     mutating func append(_ body: MessageBody) {
         let length = body.encodedLength
         // Each field of the first body would otherwise grow the array.

@@ -21,6 +21,20 @@ struct PublishOutcomes {
         return runs[0].first
     }
 
+    /// Refuses the next publish unless the one `distance` places before it is in the log.
+    @inline(__always)
+    func requireSuccess(before distance: UInt8) throws(PublishRefusal) {
+        guard distance > 0, !Mutant.sqsPredecessorIgnored.isOn else { return }
+        var rest: Int = Int(distance)
+        let predecessor: ForwardRun? = runs.last { run in
+            rest -= Int(run.count)
+            return rest <= 0
+        }
+        guard predecessor?.outcome == .stored || predecessor?.outcome == .duplicate else {
+            throw PublishRefusal(.conflict)
+        }
+    }
+
     /// Records a stored publish; `value` is that of its counter or batch, if any.
     mutating func recordStored(_ sequence: Sequence, wantsStamp: Bool, value: String = "") {
         fence = CommitWaiter.open

@@ -14,6 +14,10 @@ package struct PublishRun {
         let options: PublishOptions
         /// Whether a forwarded body could not be decoded.
         var isMalformed = false
+        /// The number of places by which the publish follows one that must succeed; 0 for none.
+        ///
+        /// In a batch, it is an internal ID of one byte (docs/design/sqs.md#sending-in-order).
+        var predecessorDistance: UInt8 = 0
 
         /// Whether admission may have to search thousands of subjects for a condition or a rollup.
         var hasWildcard: Bool {
@@ -62,11 +66,34 @@ package struct PublishRun {
 
     /// Adds an encoded body from a batch, or a placeholder if it is missing or malformed.
     mutating func append(encoded: UnsafeRawBufferPointer?) {
-        if let encoded, let body = try? MessageBody.decode(encoded) {
-            return append(body, PublishOptions(body.headers))
+        if let encoded, var body = try? MessageBody.decode(encoded) {
+            guard let id = body.internalID, id.count == 1, !body.isBatch else {
+                return append(body, PublishOptions(body.headers))
+            }
+            body.internalID = nil
+            append(body, PublishOptions(body.headers))
+            publishes[count - 1].predecessorDistance = id[0]
+            return
         }
         let empty = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))
         publishes.append(Publish(body: empty, options: PublishOptions(nil), isMalformed: true))
+    }
+
+    /// Lets each publish be stored only if the previous one with its subject succeeds.
+    ///
+    /// Any other gets the error `conflict`, and so does one that reaches the leader apart from its
+    /// predecessor. A leader of release 0.4 would refuse both.
+    ///
+    /// - Precondition: The run has at most 256 publishes.
+    package mutating func keepOrderOfSubjects() {
+        let own: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+        for index in publishes.indices {
+            let subject: UnsafeRawBufferPointer = publishes[index].body.subject ?? own
+            let previous: Int? = publishes[..<index].lastIndex {
+                subject.isEqual(to: $0.body.subject ?? own)
+            }
+            if let previous { publishes[index].predecessorDistance = UInt8(index - previous) }
+        }
     }
 
     mutating func removeAll() {

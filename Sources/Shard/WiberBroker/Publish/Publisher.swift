@@ -127,6 +127,8 @@ package final class Publisher: TopicComponent {
                     + " bytes waiting for its leader. The message was not stored. Try again at a"
                     + " lower rate."
                 clients.refuse(connection, .overloaded, text)
+            } else if first.predecessorDistance > 0 {
+                clients.refuse(connection, .conflict, "The previous message is in another batch.")
             } else {
                 rest.removeFirst(enqueue(rest, room: room, slot, from: connection) - 1)
             }
@@ -155,7 +157,8 @@ package final class Publisher: TopicComponent {
             for publish in publishes {
                 let length = publish.body.encodedLength
                 guard count == 0 || !batch.isFull && byteCount + length <= room else { break }
-                batch.append(publish.body)
+                guard publish.predecessorDistance <= count else { break }
+                batch.append(publish)
                 if publish.options.usesFeature { batch.featureCount += 1 }
                 if publish.hasWildcard { batch.wildcardCount += 1 }
                 (count, byteCount) = (count + 1, byteCount + length)

@@ -64,9 +64,7 @@ extension MessageGate {
         {
             if !next.subject.isEqual(to: subject) {
                 guard capture != nil, client.space.table.onlyMatch(next.subject) == capture,
-                    !APIDispatcher.mayTake(next.subject), !NATSReserved.isSubject(next.subject),
-                    !client.space.reserves(next.subject), !client.space.mapper.covers(next.subject),
-                    permit?.admitPublish(to: next.subject, at: shard.now) != false
+                    isOrdinary(next.subject, client, permit)
                 else { break }
                 subject = next.subject
             }
@@ -81,6 +79,27 @@ extension MessageGate {
         router.didReceive(run.messages.count - 1, bytes: size, from: client)
         shard.work.charge(bytes: 2 * input)
         return input
+    }
+
+    /// Adds the first of an adapter's publishes, which have no reply subjects.
+    func extend(
+        _ run: inout InputRun,
+        with following: ArraySlice<NATSPublish>,
+        _ origin: MessageOrigin
+    ) {
+        guard let client = origin.sender, isOrdinary(run.messages[0], run.options[0], client)
+        else { return }
+        var size: Int = 0
+        for next in following.prefix(Self.runMax.count - 1) {
+            let options: PublishOptions = PublishOptions(next.headers)
+            guard next.reply == nil, isOrdinary(next, options, client),
+                isOrdinary(next.subject, client, origin.permit)
+            else { break }
+            run.append(next, options)
+            size += next.payload.count + (next.headers?.count ?? 0)
+            shard.work.charge(bytes: 4 * (next.headers?.count ?? 0))
+        }
+        router.didReceive(run.messages.count - 1, bytes: size, from: client)
     }
 
     /// The limits of a client's next run, or `nil` if no publish in `following` can join it.
@@ -116,6 +135,18 @@ extension MessageGate {
         )
         limits.count = min(limits.count, Self.runMax.count, free, tokens.messages)
         return limits
+    }
+
+    /// Whether the client may publish to a subject, which no mapping or API takes.
+    @inline(__always)
+    private func isOrdinary(
+        _ subject: UnsafeRawBufferPointer,
+        _ client: NATSClient,
+        _ permit: Permit?
+    ) -> Bool {
+        !APIDispatcher.mayTake(subject) && !NATSReserved.isSubject(subject)
+            && !client.space.reserves(subject) && !client.space.mapper.covers(subject)
+            && permit?.admitPublish(to: subject, at: shard.now) != false
     }
 
     /// Whether a publish draws no warning or refusal, and needs no rewriting.

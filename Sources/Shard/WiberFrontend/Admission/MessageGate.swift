@@ -37,13 +37,15 @@ package struct Admitted {
         (self.soleTopic, self.followingBytes) = (soleTopic, followingBytes)
     }
 
-    private init(
+    fileprivate init(
         _ other: Admitted,
         origin: MessageOrigin,
-        messages: UnsafeBufferPointer<NATSPublish>
+        messages: UnsafeBufferPointer<NATSPublish>,
+        options: UnsafeBufferPointer<PublishOptions>? = nil
     ) {
         (self.origin, subject, trace) = (origin, other.subject, nil)
-        (self.messages, options, isDelivery) = (messages, other.options, other.isDelivery)
+        (self.messages, self.options) = (messages, options ?? other.options)
+        isDelivery = other.isDelivery
     }
 
     var space: AccountSpace { origin.space }
@@ -224,6 +226,33 @@ final class MessageGate {
         }
         applyHeaderRules(&draft)
         return lend(draft, following: following, to: body)
+    }
+
+    /// Lends a client's admitted message, together with the first of `following` that can join it.
+    ///
+    /// Their subjects may differ, so `body` must pass them only to a topic that captures all.
+    func lend(
+        _ first: Admitted,
+        followedBy following: ArraySlice<NATSPublish>,
+        keepingOrder: Bool,
+        to body: (Admitted) -> Void
+    ) {
+        guard !following.isEmpty else { return body(first) }
+        var run: InputRun = exchange(&spareRun, with: InputRun())
+        defer {
+            run.removeAll()
+            spareRun = run
+        }
+        run.append(first.messages[0], first.options[0])
+        extend(&run, with: following, first.origin)
+        guard run.messages.count > 1 else { return body(first) }
+        var origin: MessageOrigin = first.origin
+        origin.keepsOrder = keepingOrder
+        run.messages.withUnsafeBufferPointer { messages in
+            run.options.withUnsafeBufferPointer {
+                body(Admitted(first, origin: origin, messages: messages, options: $0))
+            }
+        }
     }
 
     @inline(__always)

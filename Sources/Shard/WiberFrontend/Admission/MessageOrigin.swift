@@ -63,6 +63,8 @@ struct MessageOrigin {
     var hasRequestInfo = false
     /// Whether the client's adapter has chosen the reply subject, which then needs no permission.
     private(set) var hasOwnReply = false
+    /// Whether a message of a run may be stored only behind the previous one with its subject.
+    var keepsOrder: Bool = false
 
     private init(_ kind: Kind, _ space: AccountSpace, hops: UInt8?) {
         (self.kind, self.space, self.hops) = (kind, space, hops)

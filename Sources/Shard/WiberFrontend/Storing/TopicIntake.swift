@@ -103,7 +103,8 @@ final class TopicIntake {
         switch origin.waiter {
         case .sender:
             guard let client = origin.sender else { return }
-            store(messages, options, refusal, ownSubject, from: client, group, slot)
+            let isOrdered: Bool = origin.keepsOrder
+            store(messages, options, refusal, ownSubject, from: client, isOrdered, group, slot)
             limitPending(client)
         case .text(let connection, let id, let eventTime):
             if let refusal { return clients.refuse(connection, refusal.code, refusal.text) }
@@ -127,6 +128,7 @@ final class TopicIntake {
         _ refusal: StorageRules.Failure?,
         _ ownSubject: [UInt8]?,
         from client: NATSClient,
+        _ isOrdered: Bool,
         _ group: Group,
         _ slot: GroupSlot
     ) {
@@ -153,6 +155,7 @@ final class TopicIntake {
                 for (message, options) in zip(messages, allOptions) {
                     publishes.append(Self.body(message, options, ownSubject), options)
                 }
+                if isOrdered { publishes.keepOrderOfSubjects() }
             }
         }
     }

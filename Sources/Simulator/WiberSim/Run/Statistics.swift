@@ -137,6 +137,8 @@ package struct Statistics: Sendable {
         package var orderedSends = 0
         package var batchedReceives = 0
         package var lateDeletes = 0
+        /// The number of entries of a batch that failed because an earlier one of their group did.
+        package var blockedSends = 0
     }
 
     /// The checked moves of jobs between queues, in the scenarios `redrives` and `failover`.

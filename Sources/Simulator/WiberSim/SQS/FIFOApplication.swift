@@ -65,7 +65,7 @@ final class FIFOApplication {
         var items = unconfirmed
         if let confirmed, random.chance(perMille: 300) { items.insert(confirmed, at: 0) }
         let entries: [[SQSValue.Member]] = items.map { item in
-            let id = ("MessageDeduplicationId", SQSValue.text(item.body))
+            let id = ("MessageDeduplicationId", SQSValue.text(item.name))
             return [("MessageBody", .text(item.body)), ("MessageGroupId", .text(item.group))]
                 + (queue.plan.deduplicatesContent ? [] : [id])
         }
@@ -73,6 +73,7 @@ final class FIFOApplication {
         client.perform(request, world) { [unowned self, items] response, world in
             for (index, item) in items.enumerated() {
                 guard let result = response.result(at: index, allowing: nil, world) else {
+                    queue.noteFailure(response.outcome(at: index), world)
                     continue
                 }
                 queue.acknowledged(item, with: result, world)

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 
 /// The clients of the FIFO queues in the scenario `sqs`, and the checks at the end of a run.
 final class FIFOWorkload {
@@ -9,11 +10,15 @@ final class FIFOWorkload {
     private let checker: SQSChecker
     private var applications: [FIFOApplication] = []
     private var random: RandomSource
+    /// The client that sets the quotas.
+    private let admin: NATSSession
+    private var limited: Set<PlannedFIFOQueue> = []
 
     /// Starts three clients for each queue, which stop when the faults are over.
     init(_ checker: SQSChecker, seed: UInt64, in world: World) {
         self.checker = checker
         random = RandomSource(seed: seed)
+        admin = NATSSession(name: "admin", seed: random.next())
         for queue in checker.fifoQueues {
             for number in 1...3 {
                 let name = "\(queue.plan.rawValue)\(number)"
@@ -23,6 +28,7 @@ final class FIFOWorkload {
             }
         }
         for application in applications { keep(application, world) }
+        for queue in checker.fifoQueues { setQuota(of: queue.plan, world) }
     }
 
     var isBusy: Bool { applications.contains(where: \.client.isBusy) }
@@ -32,6 +38,17 @@ final class FIFOWorkload {
             guard !world.areFaultsOver else { return }
             application.act(world)
             keep(application, world)
+        }
+    }
+
+    /// Edits a queue until its quota is in force, or the faults are over.
+    private func setQuota(of plan: PlannedFIFOQueue, _ world: World) {
+        guard let quota = plan.quota, !world.areFaultsOver, !limited.contains(plan) else { return }
+        world.after(300 * Self.millisecond) { [self] world in setQuota(of: plan, world) }
+        guard admin.isOpen else { return admin.connect(world) }
+        let edit = QueueSettingsRequest(editing: plan.topic, ["quota_bytes": "\(quota)"])
+        admin.request(Endpoint.apiRoot + edit.subject, edit.payload, world) { [self] reply, _ in
+            if !reply.isRefusal { limited.insert(plan) }
         }
     }
 

@@ -182,6 +182,7 @@ struct SimulationTests {
         #expect(sqs.retries > 10 && sqs.sharedJobs > 5 && sqs.requestsInElection > 10)
         #expect(sqs.forgeries > 10 && sqs.droppedKeys > 0)
         #expect(sqs.orderedSends > 50 && sqs.batchedReceives > 50 && sqs.lateDeletes > 5)
+        #expect(sqs.blockedSends > 0)
     }
 
     @Test func `the redrives scenario has moves, recalls, tasks and restores`() {

@@ -7,6 +7,7 @@ final class FIFOQueueChecker {
         let group: String
         /// The position in the group, from 0.
         let number: Int
+        private let padding: String
         fileprivate var uuid: String?
         fileprivate var created = Timestamp.zero
         /// The sequence of the job's newest form.
@@ -18,13 +19,15 @@ final class FIFOQueueChecker {
         /// The true time at which a client first learned that a delete has removed it.
         fileprivate var goneAt = UInt64.max
 
-        fileprivate init(group: String, number: Int) {
+        fileprivate init(group: String, number: Int, padding: String) {
             self.group = group
             self.number = number
+            self.padding = padding
         }
 
-        /// The body, which is also the `MessageDeduplicationId` if the message has one.
-        var body: String { "\(group)-\(number)" }
+        /// The name, which is also the `MessageDeduplicationId` if the message has one.
+        var name: String { "\(group)-\(number)" }
+        var body: String { name + padding }
     }
 
     /// A delivery that a client has received.
@@ -43,7 +46,8 @@ final class FIFOQueueChecker {
     init(_ plan: PlannedFIFOQueue) { self.plan = plan }
 
     func newItem(in group: String) -> Item {
-        let item = Item(group: group, number: groups[group]?.count ?? 0)
+        let number: Int = groups[group]?.count ?? 0
+        let item = Item(group: group, number: number, padding: plan.padding(ofMessage: number))
         groups[group, default: []].append(item)
         items.append(item)
         itemsByBody[item.body] = item
@@ -88,9 +92,9 @@ final class FIFOQueueChecker {
         }
         item.sequence = form.sequence
         guard form.body.jobOrigin == nil else { return }
-        require(item.uuid == nil, "\(body) is stored twice", world)
+        require(item.uuid == nil, "\(item.name) is stored twice", world)
         let isInOrder = earlier(than: item).allSatisfy { $0.uuid != nil }
-        require(isInOrder, "\(body) is stored before an earlier message of its group", world)
+        require(isInOrder, "\(item.name) is stored before an earlier message of its group", world)
         let uuid = NATSHeaders.text(of: .jobID, in: form.body.headers) ?? ""
         item.uuid = uuid
         item.created = form.time
@@ -101,9 +105,9 @@ final class FIFOQueueChecker {
     func checkStoredJobs(_ world: World) {
         for item in items where item.uuid != nil {
             if isStored(item, world) {
-                require(item.goneAt == .max, "\(item.body) outlasts its delete", world)
+                require(item.goneAt == .max, "\(item.name) outlasts its delete", world)
             } else {
-                require(item.mayBeDeleted, "\(item.body) is lost", world)
+                require(item.mayBeDeleted, "\(item.name) is lost", world)
             }
         }
     }
@@ -115,8 +119,15 @@ final class FIFOQueueChecker {
         let isFirst =
             item.uuid != nil && result["MessageId"]?.text == item.uuid
             && result["SequenceNumber"]?.text == "\(item.created.rawValue)"
-        require(isFirst, "\(item.body) is confirmed as another job than its first", world)
+        require(isFirst, "\(item.name) is confirmed as another job than its first", world)
         world.statistics.features.sqs.orderedSends += 1
+    }
+
+    /// Counts a message of a batch that has failed behind an earlier one of its group.
+    func noteFailure(_ outcome: SQSResponse.Outcome?, _ world: World) {
+        let text: String = outcome?.element["Message"]?.text ?? ""
+        let isBlocked: Bool = text.hasPrefix("The message is not stored, because an earlier one")
+        if isBlocked { world.statistics.features.sqs.blockedSends += 1 }
     }
 
     /// Checks the messages of a receive whose last attempt began at the true time `start`.
@@ -127,13 +138,13 @@ final class FIFOQueueChecker {
             let item = receipt.item
             let before = receipts.map(\.item).filter { $0.group == item.group }
             let isAscending = before.allSatisfy { $0.number < item.number }
-            require(isAscending, "\(item.body) is repeated or overtaken in one receive", world)
-            require(start <= item.goneAt, "\(item.body) returns after its delete", world)
+            require(isAscending, "\(item.name) is repeated or overtaken in one receive", world)
+            require(start <= item.goneAt, "\(item.name) returns after its delete", world)
             // A skipped message is held by another receive, or has lost its place in the order.
             let skipped = earlier(than: item).first { other in
                 isStored(other, world) && !before.contains { $0 === other }
             }
-            require(skipped == nil, "\(item.body) overtakes \(skipped?.body ?? "")", world)
+            require(skipped == nil, "\(item.name) overtakes \(skipped?.name ?? "")", world)
             item.receiveCount = max(item.receiveCount, receipt.count)
             if !before.isEmpty { world.statistics.features.sqs.batchedReceives += 1 }
             receipts.append(receipt)
@@ -152,8 +163,8 @@ final class FIFOQueueChecker {
         let isSame =
             message["Body"]?.text == item.body && text("MessageGroupId") == item.group
             && text("SequenceNumber") == "\(item.created.rawValue)"
-            && (plan.deduplicatesContent ? id?.utf8.count == 64 : id == item.body)
-        require(isSame, "\(item.body) returns with a change", world)
+            && (plan.deduplicatesContent ? id?.utf8.count == 64 : id == item.name)
+        require(isSame, "\(item.name) returns with a change", world)
         return Receipt(
             item: item,
             handle: message["ReceiptHandle"]?.text ?? "",
@@ -171,9 +182,9 @@ final class FIFOQueueChecker {
         let item = receipt.item
         guard !isRefused else {
             world.statistics.features.sqs.lateDeletes += 1
-            return require(start <= item.goneAt, "a repeated delete of \(item.body) fails", world)
+            return require(start <= item.goneAt, "a repeated delete of \(item.name) fails", world)
         }
-        require(item.mayBeDeleted, "\(item.body) is deleted with an expired handle", world)
+        require(item.mayBeDeleted, "\(item.name) is deleted with an expired handle", world)
         item.goneAt = min(item.goneAt, world.now)
     }
 }

@@ -12,7 +12,14 @@ public enum AckSubject {
 
     /// Returns the part that all of a consumer's ack subjects share, with its final dot.
     public static func prefix(stream: ByteString, consumer: ByteString) -> [UInt8] {
-        Array(Endpoint.acknowledge.subject(stream, consumer, "").utf8)
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(start.count + stream.utf8.count + consumer.utf8.count + 2)
+        bytes += start
+        bytes += stream.utf8
+        bytes.append(UInt8(ascii: "."))
+        bytes += consumer.utf8
+        bytes.append(UInt8(ascii: "."))
+        return bytes
     }
 
     /// Appends the five numbers that follow the prefix.

@@ -40,6 +40,10 @@ struct Receipt {
         self.init(subject: subject)
     }
 
+    private init(subject: [UInt8], topic: [UInt8], delivery: Delivery) {
+        (self.subject, self.topic, self.delivery) = (subject, topic, delivery)
+    }
+
     var text: ByteString {
         let rest = subject.dropFirst(AckSubject.start.count)
         return ByteString(
@@ -55,7 +59,7 @@ struct Receipt {
         let name = ByteString(bytes: topic)
         var subject = AckSubject.prefix(stream: name, consumer: JobQueue.consumerName)
         AckSubject.append(plain, to: &subject)
-        return Receipt(subject: subject) ?? self
+        return Receipt(subject: subject, topic: topic, delivery: plain)
     }
 }
 

@@ -1,5 +1,6 @@
 import WiberAppProtocol
 import WiberBase
+import WiberCluster
 import WiberConsumer
 import WiberFrontend
 import WiberJSON
@@ -9,12 +10,16 @@ import WiberReplica
 import WiberSQS
 import WiberShardContext
 
-/// Performs `DeleteMessage`, `ChangeMessageVisibility` and their batches, as a worker's answers.
+/// Performs `DeleteMessage`, `ChangeMessageVisibility` and their batches, as a worker's answers
+/// (docs/design/sqs.md#runs-of-answers).
 final class AnswerCall {
     private struct Entry {
         let index: Int
         let receipt: Receipt
-        let answer: JobAnswer
+        /// The new lease in nanoseconds; `nil` for a delete.
+        let lease: UInt64?
+
+        var part: AnswerRun.Entry { AnswerRun.Entry(receipt.delivery, lease: lease) }
     }
 
     /// Sentences of SQS, for which workers search an error to tell it from a fatal one.
@@ -37,13 +42,15 @@ final class AnswerCall {
         self.call = call
         name = try call.request.queue()
         batch = try Batch(call.request)
-        outcomes = batch.entries.map { _ in .failure(Exchange.silence) }
+        outcomes = Array(repeating: .failure(Exchange.silence), count: batch.entries.count)
+        let start: [UInt8] = AckSubject.prefix(stream: name.topic, consumer: JobQueue.consumerName)
+        entries.reserveCapacity(batch.entries.count)
         for (index, parameters) in batch.entries.enumerated() {
             do throws(Problem) {
-                let answer = try answer(in: parameters)
-                let receipt = try receipt(in: parameters)
+                let lease: UInt64? = try lease(in: parameters)
+                let receipt: Receipt = try receipt(in: parameters, startingWith: start)
                 try call.require(receipt.subject)
-                entries.append(Entry(index: index, receipt: receipt, answer: answer))
+                entries.append(Entry(index: index, receipt: receipt, lease: lease))
             } catch {
                 outcomes[index] = .failure(error)
             }
@@ -57,32 +64,43 @@ final class AnswerCall {
             isFIFO = queue.configuration.stream.queue?.isFIFO == true
             missingCount = entries.count
             call.setDeadline(respond)
-            tickets = entries.indices.map(send)
+            let length: Int = entries.count > 1 && mayFormRun ? entries.count : 1
+            for start in stride(from: 0, to: entries.count, by: length) {
+                tickets.append(send(entries[start..<(start + length)], number: tickets.count))
+            }
             if Mutant.sqsDeleteConfirmedEarly.isOn {
                 call.respond(try batch.result(outcomes.map { _ in .success([:]) }))
             }
         }
     }
 
-    private func answer(in parameters: Record) throws(Problem) -> JobAnswer {
-        guard ![.deleteMessage, .deleteMessageBatch].contains(call.request.operation) else {
-            return .done(result: nil)
-        }
+    /// Whether the leader knows runs, and gets the answers for all subjects.
+    private var mayFormRun: Bool {
+        let client: RoutedClient = call.exchange.client
+        return call.exchange.context.meta.level >= .release05
+            && !entries.contains { $0.receipt.subject.withUnsafeBytes(client.isRedirected) }
+    }
+
+    private func lease(in parameters: Record) throws(Problem) -> UInt64? {
+        let operation: Operation = call.request.operation
+        guard operation != .deleteMessage, operation != .deleteMessageBatch else { return nil }
         guard
             let seconds = try parameters.number(
                 "VisibilityTimeout",
                 in: QueueAttribute.visibilityRange
             )
         else { throw Problem(.missingParameter, "The entry must have a VisibilityTimeout.") }
-        return .extend(lease: Instant.Span.seconds(seconds).nanoseconds, progress: nil)
+        return Instant.Span.seconds(seconds).nanoseconds
     }
 
-    private func receipt(in parameters: Record) throws(Problem) -> Receipt {
+    private func receipt(
+        in parameters: Record,
+        startingWith start: [UInt8]
+    ) throws(Problem) -> Receipt {
         let text = parameters.bytes("ReceiptHandle") ?? []
         guard !text.isEmpty else {
             throw Problem(.missingParameter, "The request must have a ReceiptHandle.")
         }
-        let start = AckSubject.prefix(stream: name.topic, consumer: JobQueue.consumerName)
         guard text.count <= 1_024, let receipt = Receipt(text: text),
             receipt.subject.starts(with: start)
         else {
@@ -92,26 +110,38 @@ final class AnswerCall {
         return receipt
     }
 
-    private func send(_ position: Int) -> RequestTicket? {
-        let entry: Entry = entries[position]
-        return call.send(entry.receipt.subject, entry.answer.payload, about: name) { [self] reply in
-            do throws(Problem) { _ = try outcome(in: reply) } catch {
-                outcomes[entry.index] = .failure(error)
+    /// Sends some answers as one request, whose ticket will have the position `number`.
+    private func send(_ run: ArraySlice<Entry>, number: Int) -> RequestTicket? {
+        let first: Entry = run[run.startIndex]
+        let payload: [UInt8] =
+            run.count == 1 ? first.part.answer.payload : AnswerRun(run.map(\.part)).payload
+        // The gate sees only the first subject, and counts only one message.
+        for _ in 1..<run.count { call.exchange.client.didReceive(bytes: 0) }
+        return call.send(first.receipt.subject, payload, about: name) { [self] () throws(Problem) in
+            for entry in run.dropFirst() { try call.require(entry.receipt.subject) }
+        } failure: { [self] reply in
+            do throws(Problem) { _ = try outcomes(in: reply, count: run.count) } catch {
+                for entry in run { outcomes[entry.index] = .failure(error) }
                 return error
             }
             return nil
         } then: { [self] reply throws(Problem) in
-            let mayBeRepeated: Bool = tickets[position]?.mayBeRepeated == true
+            let mayBeRepeated: Bool = tickets[number]?.mayBeRepeated == true
             do throws(Problem) {
-                let outcome = try self.outcome(in: reply)
-                guard let refusal = refusal(of: entry.answer, outcome, mayBeRepeated: mayBeRepeated)
-                else { return finish(entry, .success([:])) }
-                guard !isFIFO, outcome == .stale else { throw refusal }
-                acceptOldHandle(of: entry, orElse: refusal)
+                for (entry, outcome) in zip(run, try outcomes(in: reply, count: run.count)) {
+                    settle(entry, outcome, mayBeRepeated: mayBeRepeated)
+                }
             } catch {
-                finish(entry, .failure(error))
+                for entry in run { finish(entry, .failure(error)) }
             }
         }
+    }
+
+    private func settle(_ entry: Entry, _ outcome: AnswerOutcome, mayBeRepeated: Bool) {
+        guard let refusal = refusal(ofLease: entry.lease, outcome, mayBeRepeated: mayBeRepeated)
+        else { return finish(entry, .success([:])) }
+        guard !isFIFO, outcome == .stale else { return finish(entry, .failure(refusal)) }
+        acceptOldHandle(of: entry, orElse: refusal)
     }
 
     /// Confirms a change that has had no effect, unless its message has left the standard queue.
@@ -149,29 +179,34 @@ final class AnswerCall {
         if missingCount == 0 { call.exchange.attempt(respond) }
     }
 
-    private func outcome(in reply: JetStreamReply) throws(Problem) -> AnswerOutcome {
+    private func outcomes(in reply: JetStreamReply, count: Int) throws(Problem) -> [AnswerOutcome] {
         switch reply.status?.kind {
         case nil: break
-        case .staleDelivery: return .stale
+        case .staleDelivery: return Array(repeating: .stale, count: count)
         case .forbidden: throw Problem(.accessDenied, "\(reply.status?.text ?? "").")
         case _: throw Exchange.silence
         }
-        do { return try AnswerOutcome(payload: reply.payload) } catch { throw Problem(error) }
+        guard count == 1 else {
+            if let all = AnswerRun.outcomes(in: reply.payload, count: count) { return all }
+            throw APIError(response: reply.payload).map(Problem.init) ?? Exchange.silence
+        }
+        do { return [try AnswerOutcome(payload: reply.payload)] } catch { throw Problem(error) }
     }
 
     /// Returns the error for an answer that has had no effect, except a delete in a standard queue.
     private func refusal(
-        of answer: JobAnswer,
+        ofLease lease: UInt64?,
         _ outcome: AnswerOutcome,
         mayBeRepeated: Bool
     ) -> Problem? {
-        if isFIFO, case .done = answer, outcome == .stale {
+        if case .applied = outcome { return nil }
+        if isFIFO, lease == nil, outcome == .stale {
             return Self.invalidHandle(
                 "\(Self.expired) The message is not deleted. In a FIFO queue, delete a message"
                     + " before its visibility timeout ends, or extend that."
             )
         }
-        guard case .extend(let lease, _) = answer, outcome != .applied else { return nil }
+        guard let lease else { return nil }
         // The first copy of the answer may have ended the lease, and thereby the receipt.
         if outcome == .stale, lease == 0, mayBeRepeated { return nil }
         // The leader of a FIFO queue does not tell an expired handle from a deleted message.

@@ -13,11 +13,14 @@ extension SQSCall {
     typealias Outcome = Result<[UInt8], APIError>
 
     /// Sends a request about a queue, and repeats it after each temporary `failure` in a reply.
+    ///
+    /// Each repetition must also pass `check`.
     @discardableResult
     func send(
         _ subject: [UInt8],
         _ payload: [UInt8],
         about name: QueueName,
+        check: Step? = nil,
         failure: @escaping (JetStreamReply) -> Problem?,
         then handler: @escaping (JetStreamReply) throws(Problem) -> Void
     ) -> RequestTicket? {
@@ -28,6 +31,7 @@ extension SQSCall {
             return true
         }
         return exchange.send(request) { [self] () throws(Problem) in
+            try check?()
             guard let queue = topic(of: name)?.configuration, queue.isInert else { return }
             throw .unavailable(queue.inertText)
         } then: { outcome throws(Problem) in

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberClientProtocols
 package import WiberConsumer
-import WiberJetStream
+package import WiberJetStream
 import WiberShardContext
 
 extension ConsumerRunner {
@@ -54,18 +54,33 @@ extension ConsumerRunner {
         from worker: UInt64 = 0,
         reply: [UInt8]?
     ) {
+        let answer: JobAnswer = withinStorageLimit(given)
+        apply(JobAnswers.Sent(answer: answer, delivery: delivery, worker: worker, reply: reply))
+    }
+
+    /// Applies the answers of a run, and sends all outcomes in one reply once they are committed.
+    package func answer(_ run: AnswerRun, from worker: UInt64, reply: [UInt8]) {
+        let tally: JobAnswers.Tally = JobAnswers.Tally(count: run.entries.count)
+        for (index, entry) in run.entries.enumerated() {
+            var sent: JobAnswers.Sent = JobAnswers.Sent(
+                answer: withinStorageLimit(entry.answer),
+                delivery: entry.delivery,
+                worker: worker,
+                reply: reply
+            )
+            sent.place = (tally, index)
+            apply(sent)
+        }
+    }
+
+    private func apply(_ given: JobAnswers.Sent) {
         let answers = answers ?? JobAnswers(self)
         self.answers = answers
-        var sent = JobAnswers.Sent(
-            answer: withinStorageLimit(given),
-            delivery: delivery,
-            worker: worker,
-            reply: reply
-        )
-        guard let reuse = host.reuseTime(of: delivery.sequence) else {
-            return answers.apply(sent)
+        guard let reuse = host.reuseTime(of: given.delivery.sequence) else {
+            return answers.apply(given)
         }
-        verify(delivery, reuse, byteCount: sent.memoryBytes) { isForeign in
+        var sent: JobAnswers.Sent = given
+        verify(sent.delivery, reuse, byteCount: sent.memoryBytes) { isForeign in
             sent.isForeign = isForeign
             answers.apply(sent)
         }

@@ -21,8 +21,25 @@ final class JobAnswers: Routine {
         let reply: [UInt8]?
         /// Whether the receipt is for another job with the same sequence.
         var isForeign = false
+        /// The place of the outcome, if the answer is part of a run.
+        var place: (tally: Tally, index: Int)?
 
         var memoryBytes: Int { 256 + (reply?.count ?? 0) + answer.byteCount }
+    }
+
+    /// The outcomes of a run of answers, which gets no reply if one of them is dropped.
+    final class Tally {
+        private var payload: [UInt8]
+        private var missingCount: Int
+
+        init(count: Int) { (payload, missingCount) = (Array(repeating: 0, count: count), count) }
+
+        /// Records an outcome, and returns the reply after the last one.
+        fileprivate func record(_ outcome: AnswerOutcome, at index: Int) -> [UInt8]? {
+            payload[index] = AnswerRun.byte(for: outcome)
+            missingCount -= 1
+            return missingCount == 0 ? payload : nil
+        }
     }
 
     /// The search for the dead job of the first late answer.
@@ -82,7 +99,7 @@ final class JobAnswers: Routine {
         context.scheduler.wake(consumer)
         // Without an entry, a deposed leader would report an outcome from its outdated state.
         if step.effect == .keep, sent.reply != nil { consumer.dispatcher.requestEntry() }
-        confirm(step.outcome, to: sent.reply)
+        confirm(step.outcome, of: sent)
     }
 
     /// Keeps the result or the progress report of an answer that has had its effect
@@ -96,14 +113,19 @@ final class JobAnswers: Routine {
         }
     }
 
-    private func confirm(_ outcome: AnswerOutcome, to reply: [UInt8]?) {
-        guard let reply else { return }
+    private func confirm(_ outcome: AnswerOutcome, of sent: Sent) {
+        guard let reply = sent.reply else { return }
+        let complete: [UInt8]? =
+            if let (tally, index) = sent.place {
+                tally.record(outcome, at: index)
+            } else {
+                outcome.payload
+            }
+        guard let payload = complete else { return }
         let output = context.output[consumer.account]
-        if Mutant.ackConfirmedAtOnce.isOn {
-            return output.send(payload: outcome.payload, to: reply)
-        }
+        if Mutant.ackConfirmedAtOnce.isOn { return output.send(payload: payload, to: reply) }
         consumer.topic.whenCommitted([consumer]) { isCommitted in
-            if isCommitted { output.send(payload: outcome.payload, to: reply) }
+            if isCommitted { output.send(payload: payload, to: reply) }
         }
     }
 
@@ -138,7 +160,7 @@ final class JobAnswers: Routine {
                 context.lower.broker.commits.finishChunk(slot)
                 consumer.dispatcher.requestEntry()
             }
-            confirm(outcome, to: sent.reply)
+            confirm(outcome, of: sent)
         }
     }
 

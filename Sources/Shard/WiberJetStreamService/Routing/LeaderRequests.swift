@@ -1,5 +1,6 @@
 package import WiberBase
 package import WiberBroker
+import WiberClientProtocols
 import WiberConsumer
 import WiberDelivery
 import WiberJetStream
@@ -396,6 +397,13 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             queue.answer(.done(result: nil), to: delivery, reply: nil)
             let rest = UnsafeRawBufferPointer(rebasing: request.payload.dropFirst(4))
             return reply.map { pull(rest, of: request, inbox: $0, queue) } ?? ()
+        }
+        // Only a node has a private reply subject, and it has checked the permission for each answer.
+        if let reply, request.reply.map(NATSReserved.isPrivate) == true,
+            let run = AnswerRun(payload: request.payload)
+        {
+            shard.work.charge(steps: 8 * run.entries.count)
+            return queue.answer(run, from: request.worker.map(queue.noteWorker) ?? 0, reply: reply)
         }
         if request.payload.count > 64 { shard.work.charge(formatted: request.payload.count) }
         do {

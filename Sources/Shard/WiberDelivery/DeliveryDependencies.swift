@@ -54,7 +54,7 @@ package final class DeliveryContext {
             lower.shard.tenancy
         )
         jobNotes = JobNotes.Budgets(lower.shard.tenancy)
-        scheduler = Scheduler(lower.shard)
+        scheduler = Scheduler(lower.shard, lower.storage)
         cache = ChunkCache(lower, scheduler)
         rangeIndexes = RangeIndexCache(limit: lower.shard.configuration.memory.consumers / 2)
         backlogs = BacklogCache(limit: lower.shard.configuration.memory.consumers, scheduler)

@@ -88,7 +88,7 @@ final class Reaper: Routine {
             jobs?.notes.forgetReport(on: message.sequence)
             if let jobs, let outcome = message.outcome {
                 jobs.add(message.sequence, outcome, attempts: message.attempts)
-                context.scheduler.wake(self)
+                context.scheduler.wakeForNextSync(self)
             } else if message.length > 0, !checksSubjects {
                 remove(message.sequence, length: message.length)
             } else {

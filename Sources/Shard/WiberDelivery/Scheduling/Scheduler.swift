@@ -1,5 +1,6 @@
 package import WiberBase
 import WiberShardContext
+import WiberStorage
 
 /// Work that the ``Scheduler`` runs when it is woken, or when its timer fires.
 ///
@@ -9,6 +10,7 @@ open class Routine {
     package final var owner = AccountName.global
     fileprivate final var isQueued = false
     fileprivate final var isCongested = false
+    fileprivate final var awaitsLog = false
     fileprivate final var timer = Instant.distantFuture
     /// Whether the routine has ended, and must not run again.
     package fileprivate(set) final var isCancelled = false
@@ -30,6 +32,8 @@ open class Routine {
 /// kind, accounts take turns.
 package final class Scheduler {
     private let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
 
     /// The bytes that all routines together may send or scan in one turn.
     private static let turnBytesMax = 4 << 20
@@ -58,6 +62,8 @@ package final class Scheduler {
     private var yielded: [Routine] = []
     /// The routines that continue when a connection becomes writable.
     private var congested: [Routine] = []
+    /// The routines that continue when the log thread is free.
+    private var awaitingLog: [Routine] = []
     /// The timers, and stale ones whose routine has since set another.
     private var timers = Heap<Timer>()
     private var timerCount = 0
@@ -68,10 +74,14 @@ package final class Scheduler {
     /// Whether a routine is running, so that the work meter shows the work of all routines.
     private var isRunning = false
 
-    init(_ shard: ShardContext) { self.shard = shard }
+    init(_ shard: ShardContext, _ storage: Storage) {
+        self.shard = shard
+        log = storage.log
+        disk = storage.disk
+    }
 
     /// Whether a routine can run in this turn.
-    var hasWork: Bool { !(ready.isEmpty && continuing.isEmpty) && hasBudget }
+    var hasWork: Bool { (!(ready.isEmpty && continuing.isEmpty) || mayResumeWriters) && hasBudget }
     package var hasBudget: Bool {
         turnBytes < turnBytesLimit && !(isRunning && shard.work.isExhausted)
     }
@@ -80,6 +90,10 @@ package final class Scheduler {
     ///
     /// Otherwise it must be left to routines, which cost more but take turns.
     var hasInlineBudget: Bool { inlineBytes / 4 < shard.work.budget }
+
+    /// After a stall, the followers can commit new entries without this node's disk.
+    private var isLogBusy: Bool { log.hasLogJob && !disk.isStalled }
+    private var mayResumeWriters: Bool { !awaitingLog.isEmpty && !isLogBusy }
 
     /// The time at which a routine next has work.
     var nextDeadline: Instant {
@@ -92,6 +106,16 @@ package final class Scheduler {
         guard !routine.isQueued, !routine.isCancelled else { return }
         routine.isQueued = true
         ready.append(routine, for: routine.owner)
+    }
+
+    /// Runs a routine that appends entries, in the turn that starts the log's next sync.
+    ///
+    /// Earlier entries would wait for the same sync, so the changes of several turns share one.
+    func wakeForNextSync(_ routine: Routine) {
+        guard isLogBusy else { return wake(routine) }
+        guard !routine.awaitsLog else { return }
+        routine.awaitsLog = true
+        awaitingLog.append(routine)
     }
 
     /// Runs a routine in the next turn, so that other work is not held up.
@@ -166,6 +190,13 @@ package final class Scheduler {
 
     /// Runs the woken routines, including those that they wake.
     func runRoutines() {
+        if mayResumeWriters {
+            for routine in awaitingLog {
+                routine.awaitsLog = false
+                wake(routine)
+            }
+            awaitingLog.removeAll(keepingCapacity: true)
+        }
         isRunning = true
         while hasBudget {
             if ready.isEmpty || continuing.isEmpty { imbalance = 0 }

@@ -44,8 +44,7 @@ package final class ConsumerRunner: Routine {
     private(set) var copiedBefore = Sequence.zero
     /// The pause before a full connection is tried again, which doubles while it stays full.
     private var congestionPause = Instant.Span.milliseconds(1)
-    /// The number of running commits that grant reservations, and the end of those that they cover.
-    var commits = (count: 0, end: UInt64(0))
+    var commits = ReservationCommits()
     /// The range with the deletions that the dispatcher does not know yet.
     private var missedDeletions: Range<Sequence>?
     /// The subjects of a purge that the dispatcher does not know yet; empty for all subjects.
@@ -414,6 +413,7 @@ package final class ConsumerRunner: Routine {
     }
 
     func writeChanges(to writer: inout RecordWriter, isFinal: Bool = true) {
+        commits.unwritten = nil
         dispatcher.writeChanges(to: &writer, isFinal: isFinal, host)
         if dispatcher.urgency > .whenever { context.scheduler.wake(self) }
     }

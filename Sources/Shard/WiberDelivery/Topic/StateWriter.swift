@@ -9,12 +9,13 @@ import WiberStorage
 /// Writes the changes and the checkpoints of a topic's logged consumers, as the leader.
 ///
 /// One entry carries the changes of all consumers. It is written 50 ms after the first change, or
-/// at the end of the turn if a client waits for it.
+/// at the end of the turn if a client waits for it. A job queue writes one such entry for each sync.
 final class StateWriter: Routine {
     private let context: DeliveryContext
     private let consumerLog: ConsumerLog
     private let slot: GroupSlot
     private let segmentSize: Int
+    private let isOfQueue: Bool
     /// The source of the removals that must precede each entry, unless the topic has none.
     var reaper: Reaper?
 
@@ -50,6 +51,7 @@ final class StateWriter: Routine {
         consumerLog = context.lower.broker.consumerLog
         segmentSize = context.lower.storage.log.groups.segmentSize
         nextCheck = UInt64(segmentSize)
+        isOfQueue = context.lower.replicas.groups[slot].configuration.isJobQueue
         super.init()
         owner = context.lower.replicas.groups[slot].account
     }
@@ -77,8 +79,16 @@ final class StateWriter: Routine {
     func noteChanges(of consumer: ConsumerRunner) {
         if !consumer.isListedAsChanged { changed.append(consumer) }
         consumer.isListedAsChanged = true
-        guard consumer.urgency < .now else { return context.scheduler.wake(self) }
+        guard consumer.urgency < .now else { return hurry() }
         context.scheduler.wake(self, by: context.shard.now + Self.delay)
+    }
+
+    private func hurry() {
+        if isOfQueue {
+            context.scheduler.wakeForNextSync(self)
+        } else {
+            context.scheduler.wake(self)
+        }
     }
 
     /// Calls `completion` once these consumers' present state and all deletions are committed.
@@ -94,7 +104,7 @@ final class StateWriter: Routine {
         guard unwritten.count + waiters.count < Self.waitersMax else { return completion(false) }
         guard hasChanges else { return waiters.append((counts.made, completion)) }
         unwritten.append(completion)
-        context.scheduler.wake(self)
+        hurry()
     }
 
     /// Answers the requests whose entries are applied, and starts a checkpoint if one is due.

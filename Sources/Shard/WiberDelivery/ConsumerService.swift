@@ -145,6 +145,8 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         return queues.refuses(subject, isWill: isWill)
     }
 
+    package func didProposeMessages(in slot: GroupSlot) { topics[slot]?.didProposeMessages() }
+
     package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
         if chunk.header.isErasing { context.cache.drop(groups[slot].id) }
         topics[slot]?.didApply(chunk)

@@ -91,7 +91,7 @@ extension Mutant {
         case .leadersSpreadAtOnce, .preferredLeaderIgnored: "invariant: Spread leaders"
         case .newerReplicaRemoved: "invariant: Explicit deletion"
         case .slotReusedEarly: "invariant: Slot reuse"
-        case .deliveredBeforeCommit: "invariant: Committed deliveries"
+        case .deliveredBeforeCommit, .uncommittedJobSent: "invariant: Committed deliveries"
         case .cursorAheadOfRuns, .ackMovesCursor: "invariant: Consumer acknowledgements"
         case .ackConfirmedAtOnce, .infoFromMemory: "invariant: Confirmed progress"
         case .deletedStillPending, .pendingZeroEarly, .staleBacklogCount:
@@ -149,7 +149,7 @@ extension Mutant {
         case .retryHoldsPlace: "invariant: Job liveness"
         case .retryReleasesOrderedKey: "invariant: Key order"
         case .retriesNotCheckpointed, .jobIDIgnoresKey: "invariant: Stored jobs"
-        case .moveInTwoEntries, .replacedFormsKept: "invariant: One form"
+        case .moveInTwoEntries, .replacedFormsKept, .uncommittedFormReserved: "invariant: One form"
         case .uniqueIDIgnoresUncommitted, .deadJobRetakesID: "invariant: Unique jobs"
         case .chosenLeaseIgnored, .lostJobsNotReported, .undeliveredJobKept: "invariant: Job leases"
         case .lateCopyReleasesJob, .repeatedJobReturned: "invariant: Job leases"

@@ -183,6 +183,7 @@ extension Mutant {
         case .retryIgnoresDelay, .retryHoldsPlace, .retryReleasesOrderedKey,
             .retriesNotCheckpointed, .moveInTwoEntries, .earlierDeliveryCounts, .chosenLeaseIgnored,
             .lateSuccessIgnored, .lostJobsNotReported, .undeliveredJobKept, .lateCopyReleasesJob,
+            .uncommittedJobSent, .uncommittedFormReserved,
             .repeatedJobReturned, .missingJobIsDone, .resultNotLogged, .jobIDIgnoresKey,
             .uniqueIDIgnoresUncommitted, .deadJobRetakesID, .cancelBeforeCommit,
             .canceledJobRetried, .keyPurgeSkipsDelayed, .keyRecordsForgotten, .keyWeightIgnored,

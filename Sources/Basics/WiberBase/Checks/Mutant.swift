@@ -520,6 +520,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case lateCopyReleasesJob
     /// A node returns a job that it could not pass on, although an earlier copy of the pull had it.
     case repeatedJobReturned
+    /// A job that is reserved before its message is committed is also sent before that.
+    case uncommittedJobSent
+    /// The consumer takes a delayed or dead job for a ready one, until its message is committed.
+    case uncommittedFormReserved
     /// A job that is not found is reported as done.
     case missingJobIsDone
     /// A purged job leaves no outcome.

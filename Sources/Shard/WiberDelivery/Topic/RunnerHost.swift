@@ -17,7 +17,8 @@ final class RunnerHost: DispatchHost {
     private let account: AccountName
     private let name: ByteString
     private let isVolatile: Bool
-    let isJobQueue: Bool
+    /// `nil` unless the topic is a job queue.
+    private let uncommitted: UncommittedJobs?
     let logsFirstDeliveries: Bool
     let isFIFOQueue: Bool
     private let ownSubject: [UInt8]
@@ -60,7 +61,7 @@ final class RunnerHost: DispatchHost {
         account = groups[slot].account
         name = configuration.name
         isVolatile = configuration.isVolatile
-        isJobQueue = groups[slot].configuration.isJobQueue
+        uncommitted = groups[slot].configuration.isJobQueue ? UncommittedJobs(context, slot) : nil
         isFIFOQueue = groups[slot].configuration.stream.queue?.isFIFO == true
         logsFirstDeliveries = groups[slot].configuration.stream.queue?.usesUUIDs == true
         takesAcks = [.explicit, .all].contains(configuration.ackPolicy)
@@ -122,6 +123,7 @@ final class RunnerHost: DispatchHost {
 
     // MARK: The topic
 
+    var isJobQueue: Bool { uncommitted != nil }
     var now: Instant { shard.now }
     var time: Timestamp { shard.clock.estimate }
     var hasMemory: Bool { topic.hasMemory }
@@ -188,16 +190,24 @@ final class RunnerHost: DispatchHost {
         }
     }
 
+    func firstUncommittedJob(from start: Sequence) -> Sequence? { uncommitted?.first(from: start) }
+
+    func uncommittedJobCount(from start: Sequence, to end: Sequence) -> UInt64 {
+        uncommitted?.count(from: start, to: end) ?? 0
+    }
+
     func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool {
         if cursor?.contains(sequence) != true {
             guard let routine else { return false }
-            cursor = context.cache.cursor(
-                at: sequence,
-                slot,
-                readsAhead: readsAhead,
-                keyCount: keyCount,
-                for: routine
-            )
+            cursor =
+                uncommitted?.cursor(at: sequence)
+                ?? context.cache.cursor(
+                    at: sequence,
+                    slot,
+                    readsAhead: readsAhead,
+                    keyCount: keyCount,
+                    for: routine
+                )
             guard cursor != nil else { return false }
         }
         cursor?.move(to: sequence)
@@ -208,8 +218,7 @@ final class RunnerHost: DispatchHost {
     }
 
     func withKey(at sequence: Sequence, readsAhead: Bool, _ body: (MessageKey) -> Void) -> Bool {
-        if keyReader == nil, let routine { keyReader = KeyReader(for: routine, slot, context) }
-        return keyReader?.withMessage(at: sequence, readsAhead: readsAhead) { message in
+        func readKey(of message: Message) {
             let (subject, headers) = (opened(message).body.subject, message.body.headers)
             sent.bytes += 16 + ((subject?.count ?? 0) + (headers?.count ?? 0)) / 4
             let priority = scheduling.hasPriorities ? MessagePriority(headers: headers) : .normal
@@ -217,7 +226,12 @@ final class RunnerHost: DispatchHost {
                 let name = scheduling.keySource?.key(subject: subject ?? own, headers: headers)
                 body(MessageKey(name: name, priority: priority, time: message.time))
             }
-        } ?? false
+        }
+        guard uncommitted?.contains(sequence) != true else {
+            return withMessage(at: sequence, readsAhead: false, readKey)
+        }
+        if keyReader == nil, let routine { keyReader = KeyReader(for: routine, slot, context) }
+        return keyReader?.withMessage(at: sequence, readsAhead: readsAhead, readKey) ?? false
     }
 
     /// Returns a message as this consumer sees it.

@@ -42,7 +42,7 @@ final class JobCounter {
         info.jobs.retrying = UInt64(task.progress?.retryingCount ?? 0)
         var known = forms.count + info.jobs.retrying
         info.dueRetries = UInt64(task.progress?.dueWaitingRetryCount ?? 0)
-        task.progress?.forEachOpenPhase { phase, isDue in
+        task.progress?.forEachOpenPhase(before: topic.end) { phase, isDue in
             add(phase)
             if phase == .retrying, isDue { info.dueRetries += 1 }
             known += 1

@@ -41,6 +41,7 @@ extension ShardCore: ReplicaDelegate {
 
     package func didProposeMessages(at index: LogIndex, in slot: GroupSlot) {
         repair.catchUp.appended(index, of: replicas.groups[slot].id)
+        consumers.didProposeMessages(in: slot)
     }
 
     package func didAcceptMessages(at index: LogIndex, in slot: GroupSlot) {

@@ -81,6 +81,10 @@ extension DeliveryPass {
         if Mutant.sentBeforeReserved.isOn {
             consumer.reservations.grant(before: consumer.reservations.end, after: .seconds(0))
         }
+        if Mutant.uncommittedJobSent.isOn, sequence >= end {
+            consumer.reservations.grant(before: consumer.reservations.end, after: .seconds(0))
+            stop = .yielded
+        }
     }
 
     private mutating func take(_ open: OpenMessage, _ consumer: inout Dispatcher) {
@@ -100,7 +104,7 @@ extension DeliveryPass {
     private mutating func noteRead(_ sequence: Sequence, _ consumer: inout Dispatcher) {
         guard sequence >= consumer.tracker.progress.marks.cursor else { return }
         consumer.backlog?.remove(from: .zero, to: sequence.next)
-        unread -= 1
+        if sequence < end { unread -= 1 } else { uncommitted += 1 }
     }
 
     /// Sends a message, which is open at `position` or else is waiting or the next unread one.

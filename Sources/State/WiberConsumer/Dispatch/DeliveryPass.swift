@@ -32,6 +32,8 @@ struct DeliveryPass {
     var unread: UInt64
     /// The maximum number of deleted messages among these.
     let doubt: UInt64
+    /// The number of uncommitted jobs before the cursor, which no client may count yet.
+    var uncommitted: UInt64 = 0
     /// The number of messages that may be reserved; 0 unless deliveries are logged first.
     var demand: UInt64 = 0
     /// The bytes that the run may still send, because Raft shares the connections between nodes.
@@ -41,6 +43,7 @@ struct DeliveryPass {
     /// Delivers messages until something stops the pass, and returns that reason.
     mutating func deliver(_ consumer: inout Dispatcher, _ host: any DispatchHost) -> DeliveryStop {
         if let jobs = consumer.jobs {
+            uncommitted = consumer.tracker.uncommittedCount(consumer.definition.start, host)
             if let stop = jobs.sendGranted(&consumer, &self, host) { return stop }
             demand = Reservations.countMax
         } else if consumer.logsFirst, case let most = Reservations.countMax {
@@ -66,7 +69,7 @@ struct DeliveryPass {
         count: UInt64,
         _ progress: borrowing ConsumerProgress
     ) -> Delivery {
-        let pending = unread - doubt + progress.heldCount
+        let pending = unread - doubt + progress.heldCount - min(progress.heldCount, uncommitted)
         return Delivery(
             count: count,
             sequence: message.sequence,
@@ -120,14 +123,18 @@ struct DeliveryPass {
             if consumer.reservations.count >= max(1, demand) { return .stop(.committing) }
         }
         if let keys = consumer.keys {
-            return nextTurn(keys, obstacle: limitOnFirstDeliveries(consumer), &consumer, host)
+            let obstacle: DeliveryStop? = limitOnFirstDeliveries(consumer, hasUnread: unread > 0)
+            return nextTurn(keys, obstacle: obstacle, &consumer, host)
         }
         if consumer.redelivery.hasDue,
             let position = consumer.redelivery.nextDue(in: consumer.tracker.progress.open)
         {
             return .deliverOpen(position)
         }
-        if let stop = limitOnFirstDeliveries(consumer) { return .stop(stop) }
+        let newJob: Sequence? = unread == 0 ? nextUncommittedJob(consumer, host) : nil
+        if let stop = limitOnFirstDeliveries(consumer, hasUnread: unread > 0 || newJob != nil) {
+            return .stop(stop)
+        }
         if consumer.dueRetryCount > 0,
             let retry = consumer.redelivery.schedule.popDue(
                 in: consumer.tracker.progress.retryTable
@@ -136,7 +143,16 @@ struct DeliveryPass {
             return .readmit(retry)
         }
         if consumer.order != nil { return nextOrderedStep(&consumer, host) }
-        return nextUnread(consumer, host).map { .deliver($0) } ?? .stop(catchUp(&consumer))
+        let next: Sequence? = newJob ?? nextUnread(consumer, host)
+        return next.map { .deliver($0) } ?? .stop(catchUp(&consumer))
+    }
+
+    /// Returns the job that follows the applied ones, whose reservation can share its commit.
+    private func nextUncommittedJob(_ consumer: Dispatcher, _ host: any DispatchHost) -> Sequence? {
+        guard consumer.jobs != nil, consumer.backlog == nil, consumer.order == nil else {
+            return nil
+        }
+        return host.firstUncommittedJob(from: consumer.tracker.progress.marks.cursor)
     }
 
     /// Returns the position of the oldest reserved message, if it may be sent.
@@ -183,13 +199,13 @@ struct DeliveryPass {
         return .none
     }
 
-    private func limitOnFirstDeliveries(_ consumer: Dispatcher) -> DeliveryStop? {
+    private func limitOnFirstDeliveries(_ consumer: Dispatcher, hasUnread: Bool) -> DeliveryStop? {
         var ackPending = UInt64(consumer.tracker.placeCount) + consumer.reservations.count
         if Mutant.retryHoldsPlace.isOn, consumer.dueRetryCount == 0 {
             ackPending += UInt64(consumer.progress.retryingCount)
         }
         guard ackPending > 0,
-            unread > 0 || consumer.tracker.progress.heldCount > 0 || consumer.dueRetryCount > 0
+            hasUnread || consumer.tracker.progress.heldCount > 0 || consumer.dueRetryCount > 0
         else { return nil }
         let most = consumer.definition.configuration.ackPendingMax
         return most > 0 && ackPending >= most ? .ackPendingFull : hasMemory ? nil : .memoryFull

@@ -2,7 +2,8 @@ public import WiberBase
 
 /// The topic and the clients, as a ``Dispatcher`` sees them.
 ///
-/// All facts about the topic are those of the applied log. No method may call the dispatcher.
+/// All facts about the topic are those of the applied log, except for the uncommitted jobs, whose
+/// messages and keys can be read too. No method may call the dispatcher.
 public protocol DispatchHost: AnyObject {
     /// The monotonic time.
     var now: Instant { get }
@@ -35,6 +36,10 @@ public protocol DispatchHost: AnyObject {
     func liveCount(from start: Sequence) -> UInt64
     /// Returns how many of those are redriven copies that the consumer is certain to skip.
     func hiddenCount(from start: Sequence) -> UInt64
+    /// Returns a queue's first ready job from `start` on that is in the log, and not applied yet.
+    func firstUncommittedJob(from start: Sequence) -> Sequence?
+    /// Returns the number of such jobs in `start..<end`, of which the dispatcher has seen the last.
+    func uncommittedJobCount(from start: Sequence, to end: Sequence) -> UInt64
     /// Lends a message to `body`, or returns `false` and runs the dispatcher again once it is read.
     ///
     /// `readsAhead` says that the following messages will be needed too.

@@ -810,7 +810,7 @@ public struct Dispatcher {
         let unread: UInt64 = unreadCount(host)
         let hidden: UInt64 =
             backlog == nil ? host.hiddenCount(from: tracker.progress.marks.cursor) : 0
-        return unread - min(unread, hidden) + tracker.progress.heldCount
+        return unread - min(unread, hidden) + tracker.committedHeldCount(definition.start, host)
     }
 
     /// Returns the consumer's settings and state, as of the last run.
@@ -848,7 +848,7 @@ public struct Dispatcher {
     /// Brings the counts of outcomes up to date with the topic's deletions, and returns them.
     @discardableResult
     public mutating func settleOutcomes(_ host: any DispatchHost) -> OutcomeCounts {
-        tracker.settleOutcomes(unread: backlog == nil ? unreadCount(host) : nil, host)
+        tracker.settle(definition.start, unread: backlog == nil ? unreadCount(host) : nil, host)
         return tracker.counter.counts
     }
 

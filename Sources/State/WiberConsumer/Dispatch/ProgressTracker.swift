@@ -166,11 +166,24 @@ struct ProgressTracker {
     }
 
     /// Updates the counts of outcomes; `unread` is `nil` for a consumer with filters.
-    mutating func settleOutcomes(unread: UInt64?, _ host: any DispatchHost) {
-        let (cursor, open) = (progress.marks.cursor, progress.unfinishedCount)
-        let ended = unread.map { max(host.nextSequence, cursor).rawValue &- $0 &- open }
-        counter.settle(ended: ended, first: progress.firstUnfinished ?? cursor, host)
+    mutating func settle(_ start: Sequence, unread: UInt64?, _ host: any DispatchHost) {
+        let uncommitted: UInt64 = uncommittedCount(start, host)
+        let open: UInt64 = progress.unfinishedCount &- uncommitted
+        // The topic has not counted the forms and remnants between uncommitted jobs yet.
+        let passed: Sequence = uncommitted > 0 ? start : progress.cursor
+        let ended = unread.map { max(host.nextSequence, passed).rawValue &- $0 &- open }
+        counter.settle(ended: ended, first: progress.firstUnfinished ?? progress.cursor, host)
         if let logged = progress.outcomeCounts { raise(to: counter.urgency(after: logged)) }
+    }
+
+    /// Returns the number of uncommitted jobs between the consumer's `start` and its cursor.
+    func uncommittedCount(_ start: Sequence, _ host: any DispatchHost) -> UInt64 {
+        isOfQueue ? host.uncommittedJobCount(from: start, to: progress.cursor) : 0
+    }
+
+    /// Returns the number of committed messages before the cursor that have not been delivered yet.
+    func committedHeldCount(_ start: Sequence, _ host: any DispatchHost) -> UInt64 {
+        progress.heldCount - min(progress.heldCount, uncommittedCount(start, host))
     }
 
     /// Sets the times that the next record states, without asking for a record.

@@ -27,6 +27,9 @@ public enum QueueWorkers {
         queue.jobs?.workers.noteDeparture(of: id, at: now)
     }
 
+    /// Returns whether the pull of any worker waits for jobs.
+    public static func areWaiting(_ queue: borrowing Dispatcher) -> Bool { !queue.pulls.isEmpty }
+
     /// Notes that a node may no longer report the departure of its workers.
     public static func lose(_ node: NodeID, _ queue: borrowing Dispatcher) {
         queue.jobs?.workers.lose(node)

@@ -391,9 +391,9 @@ final class ReadAhead {
         _ host: any DispatchHost
     ) -> State {
         let (end, cursor) = (host.nextSequence, tracker.progress.cursor)
-        guard cursor < end else { return .complete }
         let hasGaps =
-            backlog == nil && host.liveCount(from: cursor) < end.rawValue - cursor.rawValue
+            backlog == nil && cursor < end
+            && host.liveCount(from: cursor) < end.rawValue - cursor.rawValue
         let readsAhead = backlog?.candidates.isDense(64, within: 256) ?? true
         // Unlike the unread messages, the waiting ones cannot be replaced with counts.
         let hasSpace =
@@ -401,9 +401,12 @@ final class ReadAhead {
             || host.hasSpareMemory
         for _ in 0..<Self.stepsMax {
             let cursor = tracker.progress.cursor
-            let next =
+            var next: Sequence? =
                 backlog == nil ? (hasGaps ? host.firstKept(from: cursor) : cursor) : backlog?.next
-            guard let sequence = next, sequence < end else { return .complete }
+            if next ?? end >= end {
+                next = backlog == nil ? host.firstUncommittedJob(from: cursor) : nil
+            }
+            guard let sequence = next else { return .complete }
             guard hasSpace else { return .full }
             if let obstacle = add(
                 sequence,

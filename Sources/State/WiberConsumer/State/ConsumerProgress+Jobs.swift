@@ -91,9 +91,12 @@ extension ConsumerProgress {
         return Array(found.sorted().prefix(limit))
     }
 
-    /// Calls `visit` with the phase of each open message, and with whether the leader has it due.
-    public func forEachOpenPhase(_ visit: (JobProgress.Phase, _ isDue: Bool) -> Void) {
-        open.visitAll { visit($0.phase, $0.stage == .due) }
+    /// Calls `visit` with the phase of each open message before `end`, and with whether it is due.
+    public func forEachOpenPhase(
+        before end: Sequence,
+        _ visit: (JobProgress.Phase, _ isDue: Bool) -> Void
+    ) {
+        open.visitAll { if $0.sequence < end { visit($0.phase, $0.stage == .due) } }
     }
 
     /// The number of dead jobs that have not moved to their dead forms yet, and have not expired.

@@ -28,7 +28,7 @@ package struct SequenceBitmap: Sendable {
     }
 
     /// The first member at or after `start`.
-    func first(from start: Sequence) -> Sequence? {
+    package func first(from start: Sequence) -> Sequence? {
         for word in words[position(of: start.rawValue >> 6)...] {
             let bits = word.bits & Self.mask(word.key, from: start, to: Sequence(.max))
             if bits != 0 { return Sequence(word.key << 6 | UInt64(bits.trailingZeroBitCount)) }
@@ -36,7 +36,9 @@ package struct SequenceBitmap: Sendable {
         return nil
     }
 
-    func contains(_ sequence: Sequence) -> Bool { bits(inWord: sequence.word) & sequence.bit != 0 }
+    package func contains(_ sequence: Sequence) -> Bool {
+        bits(inWord: sequence.word) & sequence.bit != 0
+    }
 
     func bits(inWord key: UInt64) -> UInt64 {
         let index = position(of: key)
@@ -44,7 +46,7 @@ package struct SequenceBitmap: Sendable {
     }
 
     /// The number of members in `start..<end`.
-    func count(from start: Sequence, to end: Sequence) -> UInt64 {
+    package func count(from start: Sequence, to end: Sequence) -> UInt64 {
         words[position(of: start.word)...].prefix { $0.key << 6 < end.rawValue }.reduce(0) {
             $0 + UInt64(($1.bits & Self.mask($1.key, from: start, to: end)).nonzeroBitCount)
         }
@@ -83,6 +85,14 @@ package struct SequenceBitmap: Sendable {
 
     package mutating func insert(_ sequence: Sequence) {
         insert(sequence.bit, inWord: sequence.word)
+    }
+
+    /// Adds all sequences in `start..<end`.
+    package mutating func insert(from start: Sequence, to end: Sequence) {
+        guard start < end else { return }
+        for key in start.word...end.previous.word {
+            insert(Self.mask(key, from: start, to: end), inWord: key)
+        }
     }
 
     mutating func insert(_ bits: UInt64, inWord key: UInt64) {

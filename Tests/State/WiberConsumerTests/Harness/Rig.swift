@@ -52,6 +52,10 @@ final class FakeHost: DispatchHost {
         )
     }
 
+    func firstUncommittedJob(from start: Sequence) -> Sequence? { nil }
+
+    func uncommittedJobCount(from start: Sequence, to end: Sequence) -> UInt64 { 0 }
+
     func hiddenCount(from start: Sequence) -> UInt64 { 0 }
 
     func liveCount(from start: Sequence) -> UInt64 {

@@ -103,6 +103,11 @@ final class JobChecker {
         guard header.kind == .state,
             let consumer = world.checker.consumers.state(of: queue.name)[JobQueue.consumerName]
         else { return }
+        world.checker.require(
+            consumer.progress.cursor <= header.nextSequence,
+            "committed deliveries",
+            "entry \(chunk.id) of \(queue.name) passes a job that follows it in the log"
+        )
         advance(to: consumer.progress, world)
         let isComplete = consumer.progress.outcomeCounts?.isCurrent == true
         if isComplete, weights?.check(in: header.term, world) == true { weights = nil }

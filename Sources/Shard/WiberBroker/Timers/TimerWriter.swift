@@ -38,10 +38,13 @@ package final class TimerWriter: TopicComponent {
     private static let dueJobsMax = (step: 8_192, total: 1 << 20)
     /// A timer within this time gets a sweep of its own; the others wait for the regular ones.
     private static let nearSpan = Instant.Span.milliseconds(250)
+    /// The shortest time between two sweeps that timers ask for.
+    private static let wakePause: Instant.Span = .milliseconds(2)
 
     private var due: [GroupSlot: Due] = [:]
     /// The times at which topics have their next timer, if that is near.
     private var wakeTimes: [GroupSlot: Instant] = [:]
+    private var lastWake: Instant = .zero
     private var firedCount: UInt64 = 0
 
     private var rewriter: PublishRewriter { admission.rewriter }
@@ -87,6 +90,7 @@ package final class TimerWriter: TopicComponent {
                 continue
             }
             wakeTimes[slot] = nil
+            lastWake = shard.now
             groups.markDirty(slot)
         }
     }
@@ -96,8 +100,8 @@ package final class TimerWriter: TopicComponent {
         let left = Instant.Span(nanoseconds: next.rawValue - min(next, now).rawValue)
         groups.activate(slot, within: left)
         guard left < Self.nearSpan else { return }
-        // The minimum keeps a dense series of timers from causing a sweep for each.
-        let time = shard.now + max(left, .milliseconds(2))
+        // The pause keeps a dense series of timers from causing a sweep for each.
+        let time: Instant = max(shard.now + left, lastWake + Self.wakePause)
         wakeTimes[slot] = min(time, wakeTimes[slot] ?? time)
         shard.requestSweep(by: time)
     }

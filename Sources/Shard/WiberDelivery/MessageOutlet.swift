@@ -29,6 +29,8 @@ package protocol MessageOutlet: AnyObject {
     ///
     /// `hops` is the number of times that topics have republished it.
     func publish(_ message: NATSPublish, hops: UInt8, in account: AccountName)
+    /// Returns whether a subscriber, a topic or an import may get a message of this node.
+    func hasReceiver(for subject: [UInt8], in account: AccountName) -> Bool
     /// Returns the subjects that gained or lost a subscriber since the last call.
     ///
     /// The result is `nil` if any subject may be affected.

@@ -16,7 +16,21 @@ extension ConsumerEvent {
             json.field("consumer", consumer)
             writeDetails(into: &json, time: time)
         }
-        return ("$JS.EVENT.\(names.subject).\(stream).\(consumer)", json)
+        let subject: [UInt8] = advisorySubject(stream: stream, consumer: consumer)
+        return (String(decoding: subject, as: UTF8.self), json)
+    }
+
+    /// Returns the subject of the event's message, which costs much less than the message.
+    public func advisorySubject(stream: ByteString, consumer: ByteString) -> [UInt8] {
+        var subject: [UInt8] = []
+        subject.reserveCapacity(64 + stream.utf8.count + consumer.utf8.count)
+        subject.appendLiteral("$JS.EVENT.")
+        subject += names.subject.utf8
+        subject.append(UInt8(ascii: "."))
+        subject += stream.utf8
+        subject.append(UInt8(ascii: "."))
+        subject += consumer.utf8
+        return subject
     }
 
     private var names: (subject: String, type: String) {

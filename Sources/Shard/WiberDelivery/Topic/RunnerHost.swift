@@ -304,14 +304,17 @@ final class RunnerHost: DispatchHost {
 
     func report(_ event: ConsumerEvent) {
         if case .exhausted = event { context.counters.exhausted += 1 }
+        let stream: ByteString = groups.withSettings(slot) { $0.name }
+        let subject: [UInt8] = event.advisorySubject(stream: stream, consumer: name)
+        guard context.output.outlet?.hasReceiver(for: subject, in: account) == true else { return }
         let advisory = event.advisory(
-            stream: groups[slot].configuration.name,
+            stream: stream,
             consumer: name,
             domain: shard.configuration.jetStream.domain,
             id: "\(shard.selfID)-\(String(shard.token(), radix: 36))",
             time: time
         )
-        context.output[account].publish(advisory.json, to: Array(advisory.subject.utf8))
+        context.output[account].publish(advisory.json, to: subject)
     }
 
     /// Lends the NATS message for a delivery to `body`, and returns its size in bytes.

@@ -113,6 +113,13 @@ final class NATSOutlet: MessageOutlet {
         router.routeOwn(message, in: sessions.spaces[account], storedHops: hops)
     }
 
+    func hasReceiver(for subject: [UInt8], in account: AccountName) -> Bool {
+        let space: AccountSpace = sessions.spaces[account]
+        return subject.withUnsafeBytes {
+            router.mustPostpone($0, in: space) || !space.match($0).isEmpty
+        }
+    }
+
     /// Sends postponed messages as far as the budget allows, and returns whether that was the last.
     func sendPostponed() -> Bool {
         guard !router.postponed.isEmpty else { return false }

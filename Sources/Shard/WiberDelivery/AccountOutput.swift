@@ -32,17 +32,16 @@ package struct AccountOutput {
         reply: [UInt8]? = nil,
         to target: [UInt8]
     ) {
-        let (headerCount, replyCount) = (headers?.count ?? 0, reply?.count ?? 0)
-        (target + (reply ?? []) + (headers ?? [])).withUnsafeBytes { parts in
+        target.withUnsafeBytes { subject in
             payload.withUnsafeBytes { payload in
-                var message = NATSPublish(
-                    subject: UnsafeRawBufferPointer(rebasing: parts[..<target.count]),
-                    payload: payload
-                )
-                let rest = parts[target.count...]
-                if reply != nil { message.reply = .init(rebasing: rest.prefix(replyCount)) }
-                if headers != nil { message.headers = .init(rebasing: rest.suffix(headerCount)) }
-                send(message, to: message.subject)
+                (reply ?? []).withUnsafeBytes { replyBytes in
+                    (headers ?? []).withUnsafeBytes { headerBytes in
+                        var message = NATSPublish(subject: subject, payload: payload)
+                        if reply != nil { message.reply = replyBytes }
+                        if headers != nil { message.headers = headerBytes }
+                        send(message, to: subject)
+                    }
+                }
             }
         }
     }

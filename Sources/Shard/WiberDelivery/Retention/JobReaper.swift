@@ -62,6 +62,8 @@ final class JobReaper {
 
     /// Reads the jobs for one entry, or returns `false` if that must wait for the disk.
     private func read(for owner: Routine) -> Bool {
+        let rule: EndedJob.Rule = context.lower.broker.jobs.outcomes.rule(for: reader, slot)
+        unlogged.reserveCapacity(min(unlogged.count + unread.count, EndedJob.countMax))
         var cursor: MessageCursor?
         while unlogged.count < EndedJob.countMax, let entry = unread.first {
             if groups.withTopic(slot, { $0.isLive(entry.sequence) }) {
@@ -75,7 +77,7 @@ final class JobReaper {
                     guard cursor != nil else { return false }
                 }
                 cursor?.move(to: entry.sequence)
-                guard cursor?.withMessage(of: slot, in: groups, { note($0, entry) }) == true
+                guard cursor?.withMessage(of: slot, in: groups, { note($0, entry, rule) }) == true
                 else {
                     context.cache.retryLater(owner)
                     return false
@@ -88,9 +90,8 @@ final class JobReaper {
         return true
     }
 
-    private func note(_ message: Message, _ entry: Entry) {
+    private func note(_ message: Message, _ entry: Entry, _ rule: EndedJob.Rule) {
         let outcome = entry.outcome
-        let rule = context.lower.broker.jobs.outcomes.rule(for: reader, slot)
         guard var ended = EndedJob(message, outcome: outcome, rule) else {
             // An imported message has not passed the checks of a publish.
             notes.forgetResult(of: message.sequence)

@@ -43,7 +43,7 @@ package final class RememberedPulls {
     /// Remembers a pull request that is about to be sent to the topic's leader.
     func remember(_ reply: UnsafeRawBufferPointer, inbox: UInt64, _ slot: GroupSlot) {
         let pulls = currentPulls(slot)
-        pulls.replies[inbox] = Array(reply)
+        pulls.replies[inbox, default: []].replace(with: reply)
         guard pulls.replies.count >= pulls.pruneAt else { return }
         for (inbox, reply) in pulls.replies.sorted(by: { $0.key < $1.key })
         where output[groups[slot].account].reach(of: reply) == .none {
@@ -107,5 +107,13 @@ package final class RememberedPulls {
         for (_, reply) in pulls.replies.sorted(by: { $0.key < $1.key }) {
             output[groups[slot].account].send(status, to: reply)
         }
+    }
+}
+
+extension [UInt8] {
+    /// Replaces the contents, and keeps the memory for a subscription's next request.
+    fileprivate mutating func replace(with bytes: UnsafeRawBufferPointer) {
+        removeAll(keepingCapacity: true)
+        append(contentsOf: bytes)
     }
 }

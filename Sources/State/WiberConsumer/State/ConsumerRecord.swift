@@ -186,6 +186,7 @@ enum ConsumerRecord: Equatable {
             let count = try reader.integer(UInt32.self)
             guard count <= runsMax else { throw .invalid(field: "runs", value: UInt64(count)) }
             var runs: [ProgressRun] = []
+            runs.reserveCapacity(Int(count))
             for _ in 0..<count { runs.append(try run(&reader)) }
             return .progress(id: id, marks, runs)
         case 8:
@@ -326,7 +327,10 @@ public struct RecordWriter {
     public mutating func delete(id: UInt64) { append(.delete(id: id)) }
 
     mutating func append(_ record: ConsumerRecord) {
-        if pieces.last.map({ $0.count >= pieceBytes }) ?? true { pieces.append([]) }
+        if pieces.last.map({ $0.count >= pieceBytes }) ?? true {
+            pieces.append([])
+            pieces[pieces.count - 1].reserveCapacity(512)
+        }
         record.encode(into: &pieces[pieces.count - 1])
     }
 
@@ -351,7 +355,7 @@ public struct RecordWriter {
             rest.removeFirst(most)
             append(.progress(id: id, partial(part[most - 1]), part))
         }
-        append(.progress(id: id, marks, Array(rest)))
+        append(.progress(id: id, marks, rest.count == runs.count ? runs : Array(rest)))
     }
 
     /// Returns how many of the first runs fit into one record.

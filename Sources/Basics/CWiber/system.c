@@ -5,6 +5,7 @@
 #include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/timex.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -32,6 +33,16 @@ int wiber_syncfs(int descriptor) { return syncfs(descriptor); }
 int wiber_write_back(int descriptor, int64_t offset, int64_t count) {
     int flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     return sync_file_range(descriptor, offset, count, flags);
+}
+
+int64_t wiber_read_cached(int descriptor, void *bytes, size_t count, int64_t offset) {
+    struct iovec part = {.iov_base = bytes, .iov_len = count};
+    return preadv2(descriptor, &part, 1, offset, RWF_NOWAIT);
+}
+
+int wiber_skip_access_times(int descriptor) {
+    int flags = fcntl(descriptor, F_GETFL);
+    return flags < 0 ? -1 : fcntl(descriptor, F_SETFL, flags | O_NOATIME);
 }
 
 int wiber_lock(int descriptor) { return flock(descriptor, LOCK_EX | LOCK_NB); }

@@ -129,13 +129,10 @@ package final class TopicReports: TopicComponent {
         }
     }
 
-    /// Remembers the time of the oldest message, which `chunk` contains.
-    package func noteFirstTime(in chunk: Chunk, _ slot: GroupSlot) {
-        let first = groups[slot].topic.firstSequence
-        chunk.forEachMessage(from: first) { message in
-            if message.sequence == first { states[slot].first = (first, message.time) }
-            return false
-        }
+    /// Remembers the time of a message, if it is the oldest one.
+    package func noteTime(of message: Message, _ slot: GroupSlot) {
+        guard message.sequence == groups[slot].topic.firstSequence else { return }
+        states[slot].first = (message.sequence, message.time)
     }
 
     /// Returns the time of the local replica's oldest message, if it is known without a disk read.
@@ -146,7 +143,10 @@ package final class TopicReports: TopicComponent {
         if states[slot].first?.sequence != first,
             case .chunk(let chunk) = groups.locate(of: first, slot)
         {
-            noteFirstTime(in: chunk, slot)
+            chunk.forEachMessage(from: first) { message in
+                noteTime(of: message, slot)
+                return false
+            }
         }
         return states[slot].first.flatMap { $0.sequence == first ? $0.time : nil }
     }

@@ -8,6 +8,7 @@ package final class DiskReads {
     private let shard: ShardContext
     private let log: LogScheduler
     private let archive: ArchiveCache
+    private let cachedReader: MessagePlace.Reader
     unowned var delegate: (any StorageDelegate)?
 
     /// Plans the same read from the archive, if the segment has left the disk or is corrupt.
@@ -22,16 +23,31 @@ package final class DiskReads {
 
     /// How often a read follows its file to a compacted replacement.
     private static let renewalsMax = 3
+    /// The size of the largest body that the event loop copies and verifies itself, in bytes.
+    private static let cachedLengthMax: Int = 128 << 10
 
     /// The reads that the host is running, by token.
     private var reads: [UInt64: PendingRead] = [:]
     /// The reason why the read whose end is being reported has failed, if it was for the archive.
     package private(set) var archiveFailure: String?
 
-    init(_ shard: ShardContext, _ log: LogScheduler, _ archive: ArchiveCache) {
+    init(
+        _ shard: ShardContext,
+        _ log: LogScheduler,
+        _ archive: ArchiveCache,
+        cachedReader: @escaping MessagePlace.Reader
+    ) {
+        self.cachedReader = cachedReader
         self.shard = shard
         self.log = log
         self.archive = archive
+    }
+
+    /// Reads one message at once, or returns `nil` if that would take the disk.
+    package func readCached(_ place: MessagePlace) -> [UInt8]? {
+        guard place.length <= Self.cachedLengthMax else { return nil }
+        shard.work.charge(bytes: 16 * WorkMeter.step + place.length)
+        return place.read(with: cachedReader)
     }
 
     /// Starts a read, and reports each of its events to `handler`.

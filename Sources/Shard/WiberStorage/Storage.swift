@@ -13,12 +13,13 @@ package final class Storage {
     package init(
         _ shard: ShardContext,
         store: LogStore,
-        reader: @escaping (ReadPlan) throws(LogError) -> [Chunk]
+        reader: @escaping (ReadPlan) throws(LogError) -> [Chunk],
+        cachedReader: @escaping MessagePlace.Reader
     ) {
         log = LogScheduler(shard, store: store, reader: reader)
         disk = DiskHealth(shard, log)
         archive = ArchiveJobs(shard)
-        diskReads = DiskReads(shard, log, ArchiveCache(shard, archive))
+        diskReads = DiskReads(shard, log, ArchiveCache(shard, archive), cachedReader: cachedReader)
     }
 
     /// Sets the receiver of events.

@@ -25,6 +25,12 @@ int wiber_syncfs(int descriptor);
 /// Sends a range of a file to the device and waits, without a sync. Returns 0, or -1 with errno.
 int wiber_write_back(int descriptor, int64_t offset, int64_t count);
 
+/// Reads from the page cache without waiting. Returns the number of bytes, or -1 with errno.
+int64_t wiber_read_cached(int descriptor, void *bytes, size_t count, int64_t offset);
+
+/// Makes reads leave the file's access time unchanged. Returns 0, or -1 with errno.
+int wiber_skip_access_times(int descriptor);
+
 /// Starts to load the memory at `address` into the processor's cache.
 static inline void wiber_prefetch(const void *address) { __builtin_prefetch(address); }
 

@@ -4,6 +4,8 @@ import Synchronization
 /// An open file, which is closed when its last user releases it.
 final class OpenFile: Sendable {
     let descriptor: Int32
+    /// Whether the descriptor has the flag `O_NOATIME`.
+    let skipsAccessTimes: Atomic<Bool> = Atomic(false)
     init(_ descriptor: Int32) { self.descriptor = descriptor }
     deinit { close(descriptor) }
 }
@@ -18,6 +20,13 @@ final class OpenFiles: Sendable {
         /// Changes with every removal and rename.
         var version: UInt64 = 0
         var changesInProgress = 0
+
+        mutating func use(_ path: String) -> OpenFile? {
+            guard let index = files.index(forKey: path) else { return nil }
+            clock += 1
+            files.values[index].used = clock
+            return files.values[index].file
+        }
     }
 
     private let state = Mutex(State())
@@ -41,13 +50,11 @@ final class OpenFiles: Sendable {
     }
 
     /// The open file of a path, which then counts as recently used.
-    func use(_ path: String) -> OpenFile? {
-        state.withLock { state in
-            guard let found = state.files[path] else { return nil }
-            state.clock += 1
-            state.files[path] = (found.file, state.clock)
-            return found.file
-        }
+    func use(_ path: String) -> OpenFile? { state.withLock { $0.use(path) } }
+
+    /// Like ``use(_:)``, but returns `nil` instead of waiting for a thread that closes a file.
+    func useIfAvailable(_ path: String) -> OpenFile? {
+        state.withLockIfAvailable { $0.use(path) }.flatMap(\.self)
     }
 
     /// The open file of a path, without counting as a use.

@@ -470,6 +470,7 @@ package struct NodeRunner: Sendable {
             ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
             indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
             reader: { plan throws(LogError) in try plan.run(on: disk) },
+            cachedReader: disk.readCached,
             hashes: .standard,
             random: KeyedRandom(using: &random),
             time: clock.time

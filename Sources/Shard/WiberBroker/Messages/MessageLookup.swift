@@ -17,6 +17,8 @@ struct MessageLookup {
     let account: AccountName
     let query: MessageQuery
     var deadline: IndexDeadline
+    /// Whether the requester also needs the following messages.
+    var readsAhead: Bool = false
     /// The read index, or `nil` until the leader has confirmed it and this node has applied it.
     var index: LogIndex?
     /// The sequence that is being read from disk or the archive, or `nil` if there is no read.

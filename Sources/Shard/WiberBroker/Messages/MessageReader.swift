@@ -28,7 +28,7 @@ package final class MessageReader {
     private let diskReads: DiskReads
     private let groups: GroupTable
     private let readIndex: ReadIndex
-    private let recent: RecentChunks
+    package let cache: MessageCache
 
     /// The maximum number of lookups in progress for admin commands.
     static let lookupsMax = 64
@@ -63,7 +63,7 @@ package final class MessageReader {
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         readIndex = lower.replicas.readIndex
-        recent = RecentChunks(lower)
+        cache = MessageCache(lower)
     }
 
     // MARK: - Starting and ending lookups
@@ -105,10 +105,12 @@ package final class MessageReader {
 
     /// Looks up a message in the state that this node has applied, without a read index.
     ///
-    /// `completion` is called once, possibly before this function returns.
+    /// `completion` is called once, possibly before this function returns. `readsAhead` says that
+    /// the following messages will be needed too.
     package func find(
         _ query: MessageQuery,
         _ slot: GroupSlot,
+        readsAhead: Bool = false,
         completion: @escaping (MessageLookupResult) -> Void
     ) {
         guard hasPlace(isCommand: false, in: groups[slot].account) else {
@@ -120,7 +122,8 @@ package final class MessageReader {
             group: groups[slot].id,
             account: groups[slot].account,
             query: query,
-            deadline: IndexDeadline(now: shard.now, patience: Self.timeout)
+            deadline: IndexDeadline(now: shard.now, patience: Self.timeout),
+            readsAhead: readsAhead
         )
         findCount += 1
         lookupCount += 1
@@ -132,7 +135,7 @@ package final class MessageReader {
 
     /// Continues the lookups that are waiting, and ends those whose deadline has passed.
     package func sweep() {
-        recent.sweep()
+        cache.sweep()
         for id in lookups.keys.sorted() {
             advance(id)
             guard let lookup = lookups[id], lookup.deadline.time <= shard.now else { continue }
@@ -172,19 +175,14 @@ package final class MessageReader {
         case .pending: break
         case .ended(let outcome): finish(id, outcome)
         case .at(let sequence):
-            switch groups.locate(of: sequence, slot, byteBudget: 1) {
-            case .chunk(let chunk): deliver(id, sequence, [chunk], slot)
-            case .plan(let plan):
-                if let chunk = recent.chunk(with: sequence, of: lookup.group) {
-                    return deliver(id, sequence, [chunk], slot)
-                }
+            switch cache.cursor(at: sequence, slot, readsAhead: lookup.readsAhead) {
+            case .found(let cursor): deliver(id, sequence, cursor, slot)
+            case .stored(let plan):
                 lookups[id]?.reading = sequence
-                recent.read(plan, for: sequence) { [unowned self] chunks in
-                    guard chunks == nil else { return finishDiskRead(id, chunks ?? []) }
-                    lookups[id]?.reading = nil
-                    advance(id)
+                cache.load(plan, for: sequence, isLimited: false) { [unowned self] in
+                    finishRead(id, $0)
                 }
-            case .gap, .end: finish(id, .failed(.storage, Self.unreadableText))
+            case .unavailable: finish(id, .failed(.storage, Self.unreadableText))
             }
         }
     }
@@ -284,16 +282,14 @@ package final class MessageReader {
 
     /// Returns why the topic does not contain a message, or `nil` if it does.
     private func missingText(of sequence: Sequence, _ slot: GroupSlot) -> String? {
-        let name = groups[slot].configuration.name
-        let next = groups[slot].topic.appliedNextSequence
-        if sequence >= next {
-            return
-                "Message \(sequence) of topic \(name) does not exist yet. The next sequence"
-                + " is \(next)."
+        let (next, isRemoved): (Sequence, Bool) = groups.withTopic(slot) {
+            ($0.appliedNextSequence, $0.isRemoved(sequence))
         }
-        return groups[slot].topic.isRemoved(sequence)
-            ? "Message \(sequence) of topic \(name) has expired or was removed."
-            : nil
+        guard sequence >= next || isRemoved else { return nil }
+        let start = "Message \(sequence) of topic \(groups[slot].configuration.name)"
+        return sequence >= next
+            ? "\(start) does not exist yet. The next sequence is \(next)."
+            : "\(start) has expired or was removed."
     }
 
     /// Requests the subject index if necessary, and returns `nil` if the index is ready.
@@ -323,43 +319,46 @@ package final class MessageReader {
 
     // MARK: - Reading a message
 
-    /// Handles the end of a disk read, where `chunks` is empty if the read failed.
+    /// Handles the end of a disk read.
     ///
     /// The query is resolved again, because the message may have been deleted or superseded.
-    private func finishDiskRead(_ id: UInt64, _ chunks: [Chunk]) {
+    private func finishRead(_ id: UInt64, _ outcome: MessageCache.Outcome) {
         guard let lookup = lookups[id], let sequence = lookup.reading else { return }
-        if let text = diskReads.archiveFailure { return finish(id, .failed(.storage, text)) }
-        if case .since(let start) = lookup.query { return finishScanRead(id, since: start, chunks) }
+        if case .failed(isOwn: true) = outcome, let text = diskReads.archiveFailure {
+            return finish(id, .failed(.storage, text))
+        }
         lookups[id]?.reading = nil
         guard let slot = slot(for: lookup), case .at(sequence) = resolve(id, lookup.query, slot)
-        else {
-            return advance(id)
+        else { return advance(id) }
+        switch outcome {
+        case .loaded(let cursor): deliver(id, sequence, cursor, slot)
+        case .failed(isOwn: true): finish(id, .failed(.storage, Self.unreadableText))
+        case .missed, .failed(isOwn: false): advance(id)
         }
-        deliver(id, sequence, chunks, slot)
     }
 
-    private func deliver(_ id: UInt64, _ sequence: Sequence, _ chunks: [Chunk], _ slot: GroupSlot) {
-        if case .component(let completion) = lookups[id]?.requester,
-            let chunk = chunks.first(where: { $0.length(of: sequence) != nil })
-        {
+    private func deliver(
+        _ id: UInt64,
+        _ sequence: Sequence,
+        _ found: MessageCursor,
+        _ slot: GroupSlot
+    ) {
+        guard let cursor = found.moved(to: sequence) else {
+            return finish(id, .failed(.storage, Self.unreadableText))
+        }
+        if case .component(let completion) = lookups[id]?.requester {
             lookups[id] = nil
             findCount -= 1
-            return completion(.found(chunk, sequence))
+            return completion(.found(cursor, sequence))
         }
-        let defaultSubject =
-            groups[slot].configuration.defaultSubject
         var json: [UInt8]?
         var isHidden = false
-        for chunk in chunks {
-            groups.contents(slot).forEachRetained(in: chunk, from: sequence) { message in
-                guard message.sequence == sequence else { return false }
-                // A search by subject is not judged by the real subject of a redriven copy.
-                isHidden = RedrivenCopy.isCopy(message.body) && lookups[id]?.query.subject != nil
-                var writer = JSONWriter()
-                writer.object(message, subject: defaultSubject)
-                json = writer.bytes
-                return false
-            }
+        cursor.withMessage(of: slot, in: groups) { message in
+            // A search by subject is not judged by the real subject of a redriven copy.
+            isHidden = RedrivenCopy.isCopy(message.body) && lookups[id]?.query.subject != nil
+            var writer = JSONWriter()
+            writer.object(message, subject: groups[slot].configuration.defaultSubject)
+            json = writer.bytes
         }
         guard !isHidden else {
             let text = "Message \(sequence) is a dead letter that was sent back to one consumer."
@@ -382,7 +381,8 @@ package final class MessageReader {
                 if deliverFirst(for: id, since: start, in: [chunk], slot) { return }
             case .plan(let plan):
                 lookups[id]?.reading = Sequence(.max)
-                diskReads.read(plan) { [unowned self] in finishDiskRead(id, $0 ?? []) }
+                diskReads.read(plan) { [unowned self] in finishScanRead(id, since: start, $0 ?? [])
+                }
                 return
             case .gap(let next): lookups[id]?.next = next
             case .end:
@@ -395,6 +395,7 @@ package final class MessageReader {
     }
 
     private func finishScanRead(_ id: UInt64, since start: Timestamp, _ chunks: [Chunk]) {
+        if let text = diskReads.archiveFailure { return finish(id, .failed(.storage, text)) }
         lookups[id]?.reading = nil
         guard let lookup = lookups[id], let slot = slot(for: lookup) else { return }
         guard !chunks.isEmpty else { return finish(id, .failed(.storage, Self.unreadableText)) }
@@ -416,7 +417,7 @@ package final class MessageReader {
                 return false
             }
             if let found {
-                deliver(id, found, [chunk], slot)
+                deliver(id, found, MessageCursor(chunk), slot)
                 return true
             }
             lookups[id]?.next = chunk.header.nextSequence

@@ -104,7 +104,7 @@ final class DirectGet: Routine {
 
     override func run() {
         guard let slot = groups.slotOfGroup[group], groups[slot].raft != nil,
-            groups[slot].canRead(at: index), !groups[slot].configuration.isRestoring,
+            groups[slot].canRead(at: index), !groups.withSettings(slot, { $0.isRestoring }),
             context.shard.now < deadline
         else { return finish(.unavailable) }
         if case .new = stage { locate(slot) }
@@ -325,11 +325,20 @@ final class DirectGet: Routine {
                 guard skipDeleted() else { return }
             } else {
                 current = (sequence, true)
-                if cursor != nil { context.cache.retryLater(self) }
-                return
+                return cursor == nil ? prefetch(slot) : context.cache.retryLater(self)
             }
         }
         finishReplies()
+    }
+
+    /// Starts the reads for the next results of a batch, unless they are too many to copy.
+    private func prefetch(_ slot: GroupSlot) {
+        guard let batch = request.batch, var rest = search, rest.count <= Self.searchSteps else {
+            return
+        }
+        context.cache.prefetch(slot) { most in
+            (1..<min(UInt64(most), batch - sent.messages)).compactMap { _ in rest.popFirst() }
+        }
     }
 
     /// Handles a message that was deleted before it could be read, and returns whether to go on.
@@ -394,7 +403,7 @@ final class DirectGet: Routine {
             let subject = body.subject ?? ownSubject
             if !request.omitsHeaders {
                 message.appendDirectHeaders(
-                    stream: groups[slot].configuration.name,
+                    stream: groups.withSettings(slot) { $0.name },
                     subject: subject,
                     position: request.batch == nil ? nil : position,
                     to: &service.headers

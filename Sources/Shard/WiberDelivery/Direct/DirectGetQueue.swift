@@ -74,8 +74,7 @@ final class DirectGetQueue: Routine {
             round.result = .timedOut
             return
         }
-        replicas.readIndex.request(slot) { [weak self, weak round] result in
-            guard let self, let round else { return }
+        replicas.readIndex.request(slot) { [self] result in
             round.result = round.result ?? result
             context.scheduler.wake(self)
         }

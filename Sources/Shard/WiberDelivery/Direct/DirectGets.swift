@@ -49,11 +49,13 @@ package final class DirectGets {
         guard let reply = message.reply else { return }
         guard let subject = JetStreamSubject(message.subject) else { return }
         // A request with another name is one that this mirror answers for its origin.
-        guard
-            groups[slot].nameBytes.isEqual(to: subject.stream)
-                ? groups[slot].configuration.stream.allowsDirectGet
-                : groups[slot].configuration.stream.copying.isMirrorDirect
-        else { return context.output[groups[slot].account].sendNoResponders(for: message) }
+        let isOwn: Bool = groups[slot].nameBytes.isEqual(to: subject.stream)
+        let isAllowed: Bool = groups.withSettings(slot) {
+            isOwn ? $0.stream.allowsDirectGet : $0.stream.copying.isMirrorDirect
+        }
+        guard isAllowed else {
+            return context.output[groups[slot].account].sendNoResponders(for: message)
+        }
         do {
             let request = try DirectGetRequest(
                 subject: subject.afterStream,
@@ -68,7 +70,8 @@ package final class DirectGets {
                 in: self
             )
             guard get.charge() else { return get.finish(.tooManyRequests) }
-            let queue = queues[id] ?? DirectGetQueue(id, in: self)
+            if let queue = queues[id] { return queue.add(get) }
+            let queue = DirectGetQueue(id, in: self)
             queue.owner = get.owner
             queues[id] = queue
             queue.add(get)

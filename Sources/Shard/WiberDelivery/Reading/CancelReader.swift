@@ -54,7 +54,10 @@ final class CancelReader: Routine {
         guard groups.withTopic(slot, { $0.isLive(sequence) }) else { return true }
         if cursor?.contains(sequence) != true {
             cursor = context.cache.cursor(at: sequence, slot, readsAhead: isDense, for: self)
-            guard cursor != nil else { return false }
+            guard cursor != nil else {
+                if !isDense { context.cache.prefetch(slot) { Array(unread.prefix($0)) } }
+                return false
+            }
         }
         cursor?.move(to: sequence)
         let isRead: Bool? = cursor?.withMessage(of: slot, in: groups) { message in

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberBroker
 import WiberReplica
 import WiberShardContext
 

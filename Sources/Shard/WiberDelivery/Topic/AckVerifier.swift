@@ -1,4 +1,5 @@
 import WiberBase
+import WiberBroker
 import WiberConsumer
 import WiberReplica
 import WiberShardContext

@@ -288,8 +288,8 @@ package final class ConsumerRunner: Routine {
         case .congested:
             scheduler.waitUntilWritable(self)
             scheduler.wake(self, by: context.shard.now + congestionPause)
-        case .notStarted, .noClient, .scanning, .reading, .ackPendingFull, .stalled, .throttled:
-            break
+        case .reading: context.cache.prefetch(topic.slot) { dispatcher.upcomingMatches(most: $0) }
+        case .notStarted, .noClient, .scanning, .ackPendingFull, .stalled, .throttled: break
         }
         if dispatcher.readsAhead { topic.waitForMessages(self) }
         if dispatcher.hasKeysToRead, dispatcher.stop != .notStarted { scheduler.yield(self) }

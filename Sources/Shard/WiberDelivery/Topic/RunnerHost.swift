@@ -1,4 +1,5 @@
 import WiberBase
+import WiberBroker
 import WiberClientProtocols
 import WiberCluster
 import WiberConsumer

@@ -95,9 +95,9 @@ final class Redriver {
         guard !page.isAtEnd, !page.isFull, page.response.problem.isEmpty else {
             return finishOne(of: page)
         }
-        messages.find(.at(page.position), slot) { [unowned self] result in
+        messages.find(.at(page.position), slot, readsAhead: true) { [unowned self] result in
             switch (result, groups.slotOfGroup[page.group]) {
-            case (.found(let chunk, _), let slot?): visit(chunk, page, slot)
+            case (.found(let cursor, _), let slot?): visit(cursor, page, slot)
             case (.missing, _), (_, nil): page.position = page.position.next
             case (.failed, _): page.fail("Dead letter \(page.position) could not be read.")
             }
@@ -106,29 +106,30 @@ final class Redriver {
         }
     }
 
-    private func visit(_ chunk: Chunk, _ page: Page, _ slot: GroupSlot) {
-        let (query, ownSubject) = (page.query, groups[slot].ownSubject)
-        var stop = chunk.header.nextSequence
-        groups.contents(slot).forEachRetained(in: chunk, from: page.position) { message in
-            guard message.sequence.rawValue < page.response.end, !page.isFull else {
-                stop = message.sequence
-                return false
-            }
-            page.used.bytes += message.length
-            guard groups.withTopic(slot, { $0.isLive(message.sequence) }),
-                !RedrivenCopy.isCopy(message.body),
-                DeadLetterID.isLetter(message.body, topic: query.topic, consumer: query.consumer)
-            else { return true }
-            let subject = message.body.subject.map { Array($0) } ?? ownSubject
-            guard subject.withUnsafeBytes(query.selects) else { return true }
-            if subject.withUnsafeBytes(query.reachesConsumer) {
-                sendBack(message, subject: subject, page)
-            } else {
-                page.response.skipped += 1
-            }
-            return true
+    /// Visits the messages from the page's position on, as far as the cursor reaches.
+    private func visit(_ found: MessageCursor, _ page: Page, _ slot: GroupSlot) {
+        var cursor: MessageCursor = found
+        while cursor.contains(page.position), !page.isAtEnd, !page.isFull {
+            cursor.move(to: page.position)
+            cursor.withMessage(of: slot, in: groups) { visit($0, page, slot) }
+            page.position = page.position.next
         }
-        page.position = stop
+    }
+
+    private func visit(_ message: Message, _ page: Page, _ slot: GroupSlot) {
+        let query: RedriveRequest = page.query
+        page.used.bytes += message.length
+        guard groups.withTopic(slot, { $0.isLive(message.sequence) }),
+            !RedrivenCopy.isCopy(message.body),
+            DeadLetterID.isLetter(message.body, topic: query.topic, consumer: query.consumer)
+        else { return }
+        let subject: [UInt8] = message.body.subject.map { Array($0) } ?? groups[slot].ownSubject
+        guard subject.withUnsafeBytes(query.selects) else { return }
+        if subject.withUnsafeBytes(query.reachesConsumer) {
+            sendBack(message, subject: subject, page)
+        } else {
+            page.response.skipped += 1
+        }
     }
 
     // MARK: Moving a letter

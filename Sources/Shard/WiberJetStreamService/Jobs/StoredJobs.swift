@@ -52,12 +52,9 @@ struct StoredJobs {
         task.broker.messages.find(.at(sequence), task.slot) { result in
             var value: Value?
             if case .failed = result { return task.then { task.abandon() } }
-            if case .found(let chunk, _) = result, task.isActive {
-                task.shard.work.charge(steps: 32 + Int(chunk.header.count) / 8)
-                task.groups.contents(task.slot).forEachRetained(in: chunk, from: sequence) {
-                    if $0.sequence == sequence { value = convert($0) }
-                    return false
-                }
+            if case .found(let cursor, _) = result, task.isActive {
+                task.shard.work.charge(steps: 32)
+                cursor.withMessage(of: task.slot, in: task.groups) { value = convert($0) }
             }
             task.then { [value] in next(value) }
         }

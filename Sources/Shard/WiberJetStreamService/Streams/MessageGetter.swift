@@ -63,9 +63,9 @@ final class MessageGetter {
             deadline: deadline
         )
         if let time = query.startTime {
-            find(.since(time), lookup, slot) { [unowned self] chunk, sequence, slot in
+            find(.since(time), lookup, slot) { [unowned self] cursor, sequence, slot in
                 guard !query.nextSubject.isEmpty else {
-                    return respond(lookup, chunk, sequence, slot)
+                    return respond(lookup, cursor, sequence, slot)
                 }
                 search(lookup, from: sequence, slot)
             }
@@ -138,7 +138,7 @@ final class MessageGetter {
                 return responder.fail(lookup.request, .streamNotFound)
             }
             switch result {
-            case .found(let chunk, _): respond(lookup, chunk, sequence, slot)
+            case .found(let cursor, _): respond(lookup, cursor, sequence, slot)
             case .missing where lookup.misses < Self.missesMax:
                 var lookup = lookup
                 lookup.misses += 1
@@ -148,12 +148,12 @@ final class MessageGetter {
         }
     }
 
-    /// Calls `found` with the message's chunk and sequence and the topic's slot, or fails the lookup.
+    /// Calls `found` with the message's cursor and sequence and the topic's slot, or fails the lookup.
     private func find(
         _ query: MessageQuery,
         _ lookup: Lookup,
         _ slot: GroupSlot,
-        found: @escaping (Chunk, Sequence, GroupSlot) -> Void
+        found: @escaping (MessageCursor, Sequence, GroupSlot) -> Void
     ) {
         messages.find(query, slot) { [unowned self] in receive($0, lookup, found: found) }
     }
@@ -161,34 +161,35 @@ final class MessageGetter {
     private func receive(
         _ result: MessageLookupResult,
         _ lookup: Lookup,
-        found: (Chunk, Sequence, GroupSlot) -> Void
+        found: (MessageCursor, Sequence, GroupSlot) -> Void
     ) {
         switch (result, groups.slotOfGroup[lookup.group]) {
         case (_, nil): responder.fail(lookup.request, .streamNotFound)
-        case (.found(let chunk, let sequence), let slot?): found(chunk, sequence, slot)
+        case (.found(let cursor, let sequence), let slot?): found(cursor, sequence, slot)
         case (.missing, _): responder.fail(lookup.request, .messageNotFound)
         case (.failed, _): responder.fail(lookup.request, .unavailable)
         }
     }
 
-    private func respond(_ lookup: Lookup, _ chunk: Chunk, _ sequence: Sequence, _ slot: GroupSlot)
-    {
+    private func respond(
+        _ lookup: Lookup,
+        _ cursor: MessageCursor,
+        _ sequence: Sequence,
+        _ slot: GroupSlot
+    ) {
         var (isFound, isCopy) = (false, false)
-        groups.contents(slot).forEachRetained(in: chunk, from: sequence) { message in
-            guard message.sequence == sequence else { return false }
+        cursor.withMessage(of: slot, in: groups) { message in
             isCopy = RedrivenCopy.isCopy(message.body)
-            if isCopy { return false }
+            if isCopy { return }
             var message = message
             if lookup.query.omitsHeaders { message.body.headers = nil }
             isFound = true
             guard responder.mayRespond(to: lookup.request, length: message.length) else {
-                wait(Waiting(lookup: lookup, sequence: sequence, length: message.length))
-                return false
+                return wait(Waiting(lookup: lookup, sequence: sequence, length: message.length))
             }
             responder.respond(to: lookup.request, length: message.length) { json in
                 StreamResponse.write(message, ownSubject: groups[slot].ownSubject, into: &json)
             }
-            return false
         }
         if isCopy, !lookup.query.nextSubject.isEmpty {
             return search(lookup, from: sequence.next, slot)

@@ -149,7 +149,9 @@ final class StreamInspector {
             guard let slot = groups.slotOfGroup[inspection.group] else {
                 return responder.fail(inspection.request, .streamNotFound)
             }
-            if case .found(let chunk, _) = result { reports.noteFirstTime(in: chunk, slot) }
+            if case .found(let cursor, _) = result {
+                cursor.withMessage(of: slot, in: groups) { reports.noteTime(of: $0, slot) }
+            }
             respond(inspection, slot)
         }
     }

@@ -63,7 +63,8 @@ public final class ShardCore {
 
     /// Starts a node from the state that was recovered from its disk.
     ///
-    /// `reader` performs blocking reads during the start. All random choices derive from `random`.
+    /// `reader` performs blocking reads during the start, and `cachedReader` reads that never block
+    /// (docs/design/reads.md#places). All random choices derive from `random`.
     ///
     /// - Precondition: `recovery` was returned together with `store`, and `ids` and `indexes` are
     ///   from its disk.
@@ -75,6 +76,7 @@ public final class ShardCore {
         ids: IDDirectory,
         indexes: IndexDirectory,
         reader: @escaping (ReadPlan) throws(LogError) -> [Chunk],
+        cachedReader: @escaping MessagePlace.Reader = { _, _, _ in nil },
         hashes: Hashes,
         random: KeyedRandom,
         time: ShardTime
@@ -87,7 +89,7 @@ public final class ShardCore {
             random: random,
             time: time
         )
-        storage = Storage(shard, store: store, reader: reader)
+        storage = Storage(shard, store: store, reader: reader, cachedReader: cachedReader)
         transport = Transport(shard, storage)
         replicas = Replicas(shard, storage, store.writer, transport, seed: random.tableSeed)
         repair = Repair(shard, storage, store.maintenance, transport, replicas)

@@ -76,6 +76,12 @@ package final class SimDisk: Disk, @unchecked Sendable {
         return bytes
     }
 
+    /// Misses a quarter of the time, without a random number that would change all later faults.
+    package func readCached(_ path: String, at offset: Int, count: Int) -> [UInt8]? {
+        guard (offset / 4_096 + operations) % 4 != 0, path != unreadable else { return nil }
+        return names[path]?.read(at: offset, count: count)
+    }
+
     package func create(_ path: String) throws(DiskError) {
         guard names[path] == nil else { return }
         try requireDirectory(Self.parent(of: path), "create", path)

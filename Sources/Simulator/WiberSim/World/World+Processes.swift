@@ -49,6 +49,7 @@ extension World {
                 ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
                 indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
+                cachedReader: disk.readCached,
                 hashes: Hashes(imitatedBy: Self.digester),
                 random: KeyedRandom(unkeyed: random.next()),
                 time: time(machineIndex)

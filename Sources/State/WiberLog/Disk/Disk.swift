@@ -11,6 +11,10 @@ public protocol Disk: AnyObject, Sendable {
     func size(_ path: String) throws(DiskError) -> Int?
     /// Reads `count` bytes, fewer only if the file ends first.
     func read(_ path: String, at offset: Int, count: Int) throws(DiskError) -> [UInt8]
+    /// Reads bytes that the operating system has in memory, and never waits for the device.
+    ///
+    /// - Returns: `nil` or fewer bytes if the read would block or has failed.
+    func readCached(_ path: String, at offset: Int, count: Int) -> [UInt8]?
     /// Creates an empty file unless the file exists.
     func create(_ path: String) throws(DiskError)
     /// Writes all of `bytes`, and extends the file if necessary.
@@ -52,6 +56,9 @@ extension Disk {
             guard error.isMissing else { throw error }
         }
     }
+
+    /// Returns `nil`, so that the caller reads on a thread that may block.
+    public func readCached(_ path: String, at offset: Int, count: Int) -> [UInt8]? { nil }
 
     /// Does nothing, because only a real file system sets blocks aside.
     public func releasePreallocation(_ path: String, mayGrow: Bool) throws(DiskError) {}

@@ -6,6 +6,8 @@ import WiberBase
 /// bodies of a larger chunk. Pages do not overlap, so a cache of them keeps each body once.
 extension ReadPlan {
     /// Reads the page that has `sequence`, where `start` is the row at or before it.
+    ///
+    /// The page of an uncompressed file is followed by the ``MessagePlaces`` of its chunks.
     func page(
         of sequence: Sequence,
         from start: ChunkPosition,
@@ -15,6 +17,7 @@ extension ReadPlan {
         reader.prefetch(at: start.offset, count: pageEnd - start.offset)
         var position = start
         var chunks: [Chunk] = []
+        var places = MessagePlaces.Builder()
         var hasTarget = false
         do throws(LogError) {
             while position.offset < (hasTarget ? pageEnd : end) {
@@ -22,6 +25,10 @@ extension ReadPlan {
                 defer { position = position.after(header) }
                 guard header.count > 0 else { continue }
                 let isLarge = header.storedLength > sparseInterval
+                if !isLarge || !hasTarget && sequence < header.nextSequence {
+                    if isLarge { places = MessagePlaces.Builder() }
+                    try reader.addPlaces(at: position.offset, header, to: &places)
+                }
                 if header.nextSequence <= sequence {
                     // Damage to the bodies of a neighbour must not fail the read.
                     let chunk =
@@ -29,7 +36,13 @@ extension ReadPlan {
                     if let chunk { chunks.append(chunk) } else { chunks = [] }
                 } else if isLarge {
                     if hasTarget { break }
-                    return [try reader.excerpt(position, header, around: sequence, sparseInterval)]
+                    let page = try reader.excerpt(
+                        position,
+                        header,
+                        around: sequence,
+                        sparseInterval
+                    )
+                    return [page] + places.chunks
                 } else {
                     chunks.append(try reader.chunk(position, header, withBodies: true))
                     hasTarget = true
@@ -38,6 +51,6 @@ extension ReadPlan {
         } catch {
             if !hasTarget { throw error }
         }
-        return hasTarget ? chunks : []
+        return hasTarget ? chunks + places.chunks : []
     }
 }

@@ -23,7 +23,8 @@ public struct ReadPlan: Sendable {
     let trailer: SegmentTrailer?
     /// The offset at which the chunks end.
     let end: Int
-    let sparseInterval: Int
+    /// The distance between the rows of the sparse index, which is the size of a page, in bytes.
+    public let sparseInterval: Int
     /// The expected header of a closed segment, from which a lost file can be restored.
     var header: SegmentHeader?
     /// Set if the header and footer must be verified first.
@@ -44,6 +45,8 @@ public struct ReadPlan: Sendable {
     /// A page may start with earlier chunks. If it is a single chunk, the bodies far from the
     /// message may be returned as if erased.
     public var readsPage = false
+    /// The last message that the caller needs, after whose chunk the read ends within its budget.
+    public var lastSequence: Sequence = Sequence(.max)
     /// Set if the first chunk is a relocation, and the caller wants these of its messages instead.
     public var relocated: (first: Sequence, byteBudget: Int)?
     /// Set if the chunks are in the archive, in which case ``run(on:)`` returns none.
@@ -52,6 +55,7 @@ public struct ReadPlan: Sendable {
     /// Makes this plan return what `plan` would have returned from a file that is now replaced.
     mutating func adoptPurpose(of plan: ReadPlan) {
         (isForCompaction, relocated) = (plan.isForCompaction, plan.relocated)
+        lastSequence = plan.lastSequence
     }
 
     /// Reads and verifies at least one chunk, up to the byte budget or the end of the file.
@@ -87,6 +91,7 @@ public struct ReadPlan: Sendable {
                 bytes += withBodies ? Int(header.storedLength) : header.checkedLength
                 guard chunks.isEmpty || bytes <= byteBudget else { break }
                 chunks.append(try reader.chunk(position, header, withBodies: withBodies))
+                if header.nextSequence > lastSequence { break }
             }
         } catch {
             if chunks.isEmpty { throw error }

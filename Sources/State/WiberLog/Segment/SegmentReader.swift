@@ -163,6 +163,17 @@ struct SegmentReader {
         }
     }
 
+    /// Adds the places of the chunk whose header was verified last, unless the file is compressed.
+    mutating func addPlaces(
+        at offset: Int,
+        _ header: ChunkHeader,
+        to places: inout MessagePlaces.Builder
+    ) throws(LogError) {
+        guard !isCompressed else { return }
+        let table: Range<Int> = try load(at: offset, count: header.checkedLength)
+        try verified(at: offset, table) { places.add($0, header, at: offset) }
+    }
+
     /// Loads a range of an uncompressed file with one read.
     ///
     /// A failure is left to the reads that need the range.

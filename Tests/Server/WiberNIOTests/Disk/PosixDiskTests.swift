@@ -19,6 +19,17 @@ struct PosixDiskTests {
         return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
+    @Test func `a read that must not block returns the right bytes or none`() throws {
+        let disk = PosixDisk(root: makeRoot())
+        try disk.create("a")
+        try disk.write("a", at: 0, [1, 2, 3, 4])
+        // Not every file system has such reads.
+        #expect([[2, 3], nil].contains(disk.readCached("a", at: 1, count: 2)))
+        #expect(disk.readCached("a", at: 3, count: 2) == nil)
+        try disk.remove("a")
+        #expect(disk.readCached("a", at: 1, count: 2) == nil)
+    }
+
     @Test func `index files get only half of the emergency space`() throws {
         let (disk, name) = (PosixDisk(root: makeRoot()), "emergency-space")
         let total = try #require(disk.space()).size

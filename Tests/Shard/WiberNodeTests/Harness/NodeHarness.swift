@@ -90,6 +90,8 @@ final class NodeHarness {
     var linkDelay = Instant.Span.seconds(0)
     /// The duration of each disk read; `nil` for fast disks.
     var slowReads: Instant.Span?
+    /// The reads of segments on a thread, and those that did not block, which slow disks refuse.
+    var readCounts = (jobs: 0, cached: 0)
     /// Whether ``slowReads`` also applies to the files of subject indexes.
     var slowsIndexReads = true
     /// Observes the frames that one machine sends to another.
@@ -203,6 +205,11 @@ final class NodeHarness {
                 ids: IDDirectory(on: disk, store: store.writer.superblock.storeID),
                 indexes: IndexDirectory(on: disk, store: store.writer.superblock.storeID),
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
+                cachedReader: { [unowned self] path, offset, count in
+                    guard slowReads == nil else { return nil }
+                    readCounts.cached += 1
+                    return try? disk.read(path, at: offset, count: count)
+                },
                 hashes: Hashes(imitatedBy: Self.digester),
                 random: KeyedRandom(unkeyed: random.next()),
                 time: time(nodeIndex)
@@ -442,6 +449,7 @@ final class NodeHarness {
     }
 
     private func runRead(_ nodeIndex: Int, _ token: UInt64, _ plan: ReadPlan) {
+        readCounts.jobs += 1
         onMachine(nodeIndex, after: slowReads ?? microseconds(50...2_000)) { harness, machine in
             let disk = machine.disk
             let result = Result { () throws(LogError) in try plan.run(on: disk) }

@@ -195,15 +195,15 @@ struct DirectGetTests {
         harness.restartAndIndex()
         let client = DirectClient(harness, on: 0)
         let disk = harness.machines[0].disk
-        var before = disk.bytesRead
+        let before = disk.bytesRead
         #expect(client.get(tail: ".s.30") == "s30=30" + padding)
         #expect((1..<20_000).contains(disk.bytesRead - before))
         for round in 0..<2 {
-            before = disk.bytesRead
+            let jobs = harness.readCounts.jobs
             for (key, value) in (values + small).reversed() {
                 #expect(client.get(tail: ".s.\(key)") == "s\(key)=\(value)")
             }
-            #expect(round == 0 || disk.bytesRead == before)
+            #expect(round == 0 || harness.readCounts.jobs == jobs)
         }
         harness.run(for: .seconds(12))
         #expect(gauge("consumer_cache_bytes", harness, 0) == 0)

@@ -1,10 +1,12 @@
 import WiberBase
+import WiberLog
 
-/// The chunks with messages that one disk read has returned.
+/// The chunks with messages that one disk read has returned, or else their places.
 final class Extent {
     let group: GroupID
     let sequences: Range<Sequence>
     let byteCount: Int
+    private(set) var places: MessagePlaces?
     private let chunks: [Chunk]
     /// The cursor at the first message, if the only chunk may lack bodies outside ``sequences``.
     private let excerpt: MessageCursor?
@@ -14,6 +16,16 @@ final class Extent {
     /// Whether the extent was used since the search for one to evict last passed it.
     fileprivate var isUsed = true
     var hasReadAhead = false
+    /// Whether the extent was read for a later message, and has not been used since.
+    var isEarly: Bool = false
+
+    init(_ group: GroupID, _ places: MessagePlaces, now: Instant) {
+        self.group = group
+        self.places = places
+        (chunks, excerpt) = ([], nil)
+        (sequences, byteCount) = (places.sequences, places.byteCount + 256)
+        (lifetime, lastUsed) = (.seconds(10), now)
+    }
 
     init?(_ group: GroupID, _ read: [Chunk], isPage: Bool, now: Instant) {
         chunks = read.filter { $0.header.count > 0 }
@@ -63,7 +75,7 @@ final class Extent {
 
     /// Returns the chunk with a sequence, unless the extent has only a part of it.
     func chunk(containing sequence: Sequence) -> Chunk? {
-        guard excerpt == nil, sequences.contains(sequence) else { return nil }
+        guard excerpt == nil, !chunks.isEmpty, sequences.contains(sequence) else { return nil }
         var (low, high) = (0, chunks.count - 1)
         while low < high {
             let middle = (low + high) / 2
@@ -93,23 +105,33 @@ struct ExtentTable {
     /// The position at which the search for an extent to evict continues.
     private var hand = 0
     private(set) var byteCount = 0
+    /// The part of ``byteCount`` in extents that are early.
+    private(set) var earlyByteCount: Int = 0
 
     init(bytesMax: Int) { self.bytesMax = bytesMax }
 
     var isEmpty: Bool { entries.isEmpty }
 
-    /// Returns the extent that covers a sequence, which then counts as used.
-    func use(_ group: GroupID, _ sequence: Sequence, now: Instant) -> Extent? {
+    /// Returns the extent that covers a sequence.
+    func find(_ group: GroupID, _ sequence: Sequence) -> Extent? {
         let position = position(after: sequence, of: group) - 1
         guard position >= 0, entries[position].group == group else { return nil }
         let extent = entries[position].extent
-        guard sequence < extent.sequences.upperBound else { return nil }
-        (extent.lastUsed, extent.isUsed) = (now, true)
+        return sequence < extent.sequences.upperBound ? extent : nil
+    }
+
+    /// Returns the extent that covers a sequence, which then counts as used.
+    mutating func use(_ group: GroupID, _ sequence: Sequence, now: Instant) -> Extent? {
+        guard let extent = find(group, sequence) else { return nil }
+        if extent.isEarly { earlyByteCount -= extent.byteCount }
+        (extent.lastUsed, extent.isUsed, extent.isEarly) = (now, true, false)
         return extent
     }
 
     /// Adds an extent in place of those that it overlaps entirely, or that overlap it entirely.
-    mutating func insert(_ extent: Extent) {
+    ///
+    /// The table leaves `reserved` bytes of its limit free.
+    mutating func insert(_ extent: Extent, reserved: Int = 0) {
         let (group, new) = (extent.group, extent.sequences)
         var position = position(after: new.lowerBound, of: group) - 1
         while position >= 0, entries[position].group == group,
@@ -126,7 +148,7 @@ struct ExtentTable {
             remove(at: position)
         }
         while !isEmpty,
-            byteCount + extent.byteCount > bytesMax || entries.count >= Self.countMax
+            byteCount + extent.byteCount > bytesMax - reserved || entries.count >= Self.countMax
         {
             evict()
         }
@@ -135,6 +157,7 @@ struct ExtentTable {
             at: self.position(after: new.lowerBound, of: group)
         )
         byteCount += extent.byteCount
+        if extent.isEarly { earlyByteCount += extent.byteCount }
     }
 
     mutating func removeAll(of group: GroupID) { removeAll { $0.group == group } }
@@ -150,12 +173,15 @@ struct ExtentTable {
         }
     }
 
-    private mutating func remove(at position: Int) {
-        byteCount -= entries.remove(at: position).extent.byteCount
+    private mutating func remove(at position: Int) { subtract(entries.remove(at: position).extent) }
+
+    private mutating func subtract(_ extent: Extent) {
+        byteCount -= extent.byteCount
+        if extent.isEarly { earlyByteCount -= extent.byteCount }
     }
 
     private mutating func removeAll(where isRemoved: (Extent) -> Bool) {
-        for entry in entries where isRemoved(entry.extent) { byteCount -= entry.extent.byteCount }
+        for entry in entries where isRemoved(entry.extent) { subtract(entry.extent) }
         entries.removeAll { isRemoved($0.extent) }
     }
 
@@ -181,6 +207,8 @@ struct ExtentTable {
     func checkConsistency() {
         let bytes = entries.reduce(0) { $0 + $1.extent.byteCount }
         checkCount("bytes of extents", kept: byteCount, found: bytes)
+        let early: Int = entries.reduce(0) { $0 + ($1.extent.isEarly ? $1.extent.byteCount : 0) }
+        checkCount("bytes of early extents", kept: earlyByteCount, found: early)
         // A single large message may exceed the limit.
         invariant(bytes <= bytesMax || entries.count == 1, "\(bytes) of \(bytesMax) bytes cached")
         for (earlier, later) in zip(entries, entries.dropFirst()) {

@@ -1,14 +1,15 @@
-import WiberBase
-import WiberReplica
+package import WiberBase
+import WiberLog
+package import WiberReplica
 import WiberTopic
 
 /// Finds the messages of one chunk by sequence, in constant time if they are visited in order.
-struct MessageCursor {
+package struct MessageCursor {
     /// The rows and the bodies, which are those of a whole chunk unless the cursor is a ``part``.
     private let bytes: [UInt8]
     private let layout: Layout
     /// The messages that the cursor can reach.
-    let sequences: Range<Sequence>
+    package let sequences: Range<Sequence>
     private var row: Int
     /// The offset of the body of the message at ``row``.
     private var offset: Int
@@ -28,6 +29,11 @@ struct MessageCursor {
             bodiesOffset = header.bodiesOffset
         }
 
+        init(_ place: MessagePlace, _ sequence: Sequence) {
+            (self.sequence, lamport, time) = (sequence.rawValue, place.lamport, place.time)
+            (rowsOffset, bodiesOffset) = (0, ChunkHeader.rowSize)
+        }
+
         func field(_ byte: Int, ofRow row: Int, in bytes: UnsafeRawBufferPointer) -> UInt32 {
             let offset = rowsOffset + row * ChunkHeader.rowSize + byte
             return UInt32(
@@ -42,7 +48,7 @@ struct MessageCursor {
         }
     }
 
-    init(_ chunk: Chunk) {
+    package init(_ chunk: Chunk) {
         self.init(chunk.bytes, Layout(chunk.header), rows: 0..<Int(chunk.header.count))
     }
 
@@ -57,6 +63,11 @@ struct MessageCursor {
             return (all.first(where: hasBody) ?? 0)..<(all.last(where: hasBody) ?? -1) + 1
         }
         self.init(chunk.bytes, layout, rows: rows)
+    }
+
+    /// Creates a cursor for the one message that was read from a place.
+    init(_ bytes: [UInt8], of sequence: Sequence, from place: MessagePlace) {
+        self.init(bytes, Layout(place, sequence), rows: 0..<1)
     }
 
     private init(_ bytes: [UInt8], _ layout: Layout, rows: Range<Int>) {
@@ -98,10 +109,10 @@ struct MessageCursor {
         return MessageCursor(kept, moved, rows: 0..<count)
     }
 
-    func contains(_ sequence: Sequence) -> Bool { sequences.contains(sequence) }
+    package func contains(_ sequence: Sequence) -> Bool { sequences.contains(sequence) }
 
     /// Moves to a message that the cursor ``contains(_:)``.
-    mutating func move(to sequence: Sequence) {
+    package mutating func move(to sequence: Sequence) {
         let target = Int(sequence.rawValue - layout.sequence)
         if target < row - target { (row, offset) = (0, layout.bodiesOffset) }
         bytes.withUnsafeBytes { [layout] bytes in
@@ -114,8 +125,21 @@ struct MessageCursor {
         row = target
     }
 
+    /// Returns a cursor at a message, or `nil` if this one cannot reach it.
+    func moved(to sequence: Sequence) -> MessageCursor? {
+        guard contains(sequence) else { return nil }
+        var cursor: MessageCursor = self
+        cursor.move(to: sequence)
+        return cursor
+    }
+
     /// Lends the current message to `body`, or returns `false` if its topic has deleted it.
-    func withMessage(of slot: GroupSlot, in groups: GroupTable, _ body: (Message) -> Void) -> Bool {
+    @discardableResult
+    package func withMessage(
+        of slot: GroupSlot,
+        in groups: GroupTable,
+        _ body: (Message) -> Void
+    ) -> Bool {
         let sequence = Sequence(layout.sequence + UInt64(row))
         guard !groups.withTopic(slot, { $0.isRemoved(sequence) }) else { return false }
         return bytes.withUnsafeBytes { bytes in

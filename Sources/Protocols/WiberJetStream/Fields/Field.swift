@@ -62,14 +62,15 @@ extension Field {
         self.name = name
         self.presence = presence
         type = kind.type
-        read = { root, json in
-            if let value = try kind.read(&json) { root[keyPath: path] = value }
+        let property = Property<Root, Value>(path)
+        read = { [read = kind.read] root, json in
+            if let value = try read(&json) { property.set(value, in: &root) }
         }
-        write = { root, blank, json in
-            let value = root[keyPath: path]
-            guard presence == .always || value != blank[keyPath: path] else { return }
+        write = { [write = kind.write] root, blank, json in
+            let value: Value = property.value(in: root)
+            guard presence == .always || value != property.value(in: blank) else { return }
             json.key(name)
-            kind.write(value, &json)
+            write(value, &json)
         }
         destinations = { kind.destinations($0[keyPath: path]) }
         differs = { $0[keyPath: path] != $1[keyPath: path] }

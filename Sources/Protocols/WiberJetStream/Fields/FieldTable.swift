@@ -10,12 +10,19 @@ public struct FieldTable<Root: Sendable>: Sendable {
     /// The fields, in the order in which they are written and checked.
     public let rows: [Field<Root>]
     private let name: String?
+    /// The parts of the rows that each request needs, so that it copies no row.
+    private let names: [String]
+    private let writers: [@Sendable (Root, _ blank: Root, inout JSONWriter) -> Void]
+    private let defaults: [@Sendable (inout Root, _ blank: Root) -> Void]
 
     /// Creates a table, with the name of its schema if the management API publishes one.
     public init(_ blank: Root, named name: String? = nil, _ rows: [Field<Root>]) {
         self.blank = blank
         self.name = name
         self.rows = rows
+        names = rows.map(\.name)
+        writers = rows.map { $0.write }
+        defaults = rows.compactMap { $0.applyDefault }
     }
 
     /// The JSON type of the object that ``write(_:into:)`` writes.
@@ -63,7 +70,7 @@ public struct FieldTable<Root: Sendable>: Sendable {
 
     /// Writes the fields into an object that the caller has opened.
     public func write(_ root: Root, into json: inout JSONWriter) {
-        for row in rows { row.write(root, blank, &json) }
+        for write in writers { write(root, blank, &json) }
     }
 
     /// Returns the error of the first field that may not change in this way.
@@ -82,9 +89,9 @@ public struct FieldTable<Root: Sendable>: Sendable {
         var hasField = try !json.takeNull() && json.openObject()
         while hasField {
             let name = try json.name()
-            if let row = rows.first(where: { $0.name == name }) {
+            if let index = names.firstIndex(of: name) {
                 do {
-                    try row.read(&root, &json)
+                    try rows[index].read(&root, &json)
                 } catch let error as JSONError {
                     throw APIError.invalidJSON("field \"\(name)\": \(error)")
                 }
@@ -93,7 +100,7 @@ public struct FieldTable<Root: Sendable>: Sendable {
             }
             hasField = try json.nextField()
         }
-        for row in rows { row.applyDefault?(&root, blank) }
+        for applyDefault in defaults { applyDefault(&root, blank) }
         return root
     }
 }

@@ -1,0 +1,31 @@
+/// A key path that reads a stored property by its offset, which is many times faster.
+struct Property<Root, Value>: Sendable {
+    private let path: any WritableKeyPath<Root, Value> & Sendable
+    /// `nil` if the property is computed, observed or behind a reference.
+    private let offset: Int?
+
+    init(_ path: any WritableKeyPath<Root, Value> & Sendable) {
+        self.path = path
+        offset = MemoryLayout<Root>.offset(of: path)
+    }
+
+    func value(in root: Root) -> Value {
+        guard let offset else { return root[keyPath: path] }
+        // SAFETY: `MemoryLayout.offset(of:)` guarantees that this access equals the key path's.
+        return withUnsafePointer(to: root) {
+            (UnsafeRawPointer($0) + offset).assumingMemoryBound(to: Value.self).pointee
+        }
+    }
+
+    func set(_ value: Value, in root: inout Root) {
+        guard let offset else {
+            root[keyPath: path] = value
+            return
+        }
+        // SAFETY: As in `value(in:)`.
+        withUnsafeMutablePointer(to: &root) {
+            let start: UnsafeMutableRawPointer = UnsafeMutableRawPointer($0) + offset
+            start.assumingMemoryBound(to: Value.self).pointee = value
+        }
+    }
+}

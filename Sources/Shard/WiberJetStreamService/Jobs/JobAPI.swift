@@ -32,15 +32,15 @@ final class JobAPI {
             if let error = task.refusalOfChanges { throw error }
             task.interruption = .outcomeUnknown
         }
-        if FrameworkTask.isWanted(by: request.endpoint, payload) {
-            task.frameworks = FrameworkTaskReader(task.shard.work)
-        }
         let start: QueueTask.Step
         switch request.endpoint {
         case .jobList:
             let query = try JobQuery.table.decodeOptional(payload)
             guard (1...256).contains(query.limit), !query.state.selected.isEmpty else {
                 throw .invalidJobQuery
+            }
+            if FrameworkTask.isWanted(by: request.endpoint, payload) {
+                task.frameworks = FrameworkTaskReader(task.shard.work)
             }
             start = JobListing(query, task, completion: reply(JobPage.table, request, task)).start
         case .queueInfo where task.key.isEmpty:
@@ -116,7 +116,9 @@ final class JobAPI {
         else { throw .invalidJobWait }
         if wanted.wait > 0 { task.allowWait(of: Instant.Span(nanoseconds: wanted.wait)) }
         let respond = reply(JobStatus.table, request, task)
-        let job = SingleJobRequest(wanted, task) { [responder] result in
+        let isInfo: Bool = request.endpoint == .jobInfo
+        if isInfo, wanted.wantsTask { task.frameworks = FrameworkTaskReader(task.shard.work) }
+        let job = SingleJobRequest(wanted, task, onlyReads: isInfo) { [responder] result in
             switch result {
             case .success(let status): respond(status)
             case .failure(let error): task.confirm { responder.fail(request, error) }

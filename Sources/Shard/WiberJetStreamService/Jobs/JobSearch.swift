@@ -18,6 +18,8 @@ final class JobSearch {
         let matches: [Match]
         /// The status of the newest job.
         let status: JobStatus
+        /// Whether the status is that of a committed end, which no change of leader can undo.
+        var isSettled: Bool = false
     }
 
     private let task: QueueTask
@@ -136,9 +138,8 @@ final class JobSearch {
     /// Completes the search with the status of a job that is no longer stored.
     private func report(_ trace: JobTrace?, besides matches: [Match]) {
         let status = JobStatus(of: identity, after: trace)
-        let needsProof = trace?.needsProof == true
         guard status.isResultDropped, let sequence = trace?.sequence, topic.isLive(sequence) else {
-            return complete(with: status, needsProof: needsProof, besides: matches)
+            return complete(with: status, from: trace, besides: matches)
         }
         topic.read(sequence) { message in
             JobResult(message.body)
@@ -154,14 +155,21 @@ final class JobSearch {
                 status.add(result)
             }
             task.shard.work.charge(formatted: status.result?.count ?? 0)
-            complete(with: status, needsProof: needsProof, besides: matches)
+            complete(with: status, from: trace, besides: matches)
         }
     }
 
     /// Completes the search with an end, unless that may be the end of another job.
-    private func complete(with end: JobStatus, needsProof: Bool, besides matches: [Match]) {
+    private func complete(with end: JobStatus, from trace: JobTrace?, besides matches: [Match]) {
+        let needsProof: Bool = trace?.needsProof == true
         guard let wanted, end.state != .unknown, end.created.map({ $0 != wanted }) ?? needsProof
-        else { return completion(Result(matches: matches, status: end)) }
+        else {
+            // The removal of a dropped result may not be committed yet.
+            let isSettled: Bool =
+                jobs.isEmpty && trace?.outcome != nil && !end.isResultDropped
+                && trace?.sequence.map { $0 < topic.end } == true
+            return completion(Result(matches: matches, status: end, isSettled: isSettled))
+        }
         report(JobTrace(time: wanted), besides: [])
     }
 

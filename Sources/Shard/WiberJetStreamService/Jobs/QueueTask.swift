@@ -44,6 +44,8 @@ final class QueueTask {
     var interruption = APIError.unavailable
     /// Whether the task may cancel the jobs that it reads.
     var cancels = false
+    /// Whether the response states only committed facts, which need no further confirmation.
+    var isSettled: Bool = false
     private(set) var deadline: Instant
     /// The time until which the request waits for its job's end; `nil` for other requests.
     private(set) var waitEnd: Instant?
@@ -167,26 +169,28 @@ final class QueueTask {
     /// A leader that a majority confirms now has led the topic during all earlier steps.
     /// The task may have skipped a job whose move or removal was not committed, so it waits for those.
     func confirm(_ respond: @escaping Step) {
+        let finish: Step = { [self] in
+            end()
+            respond()
+        }
+        guard !isSettled else { return finish() }
         let next = groups.withTopic(slot) { $0.admittedNextSequence }
         let last = groups[slot].lastEntry.index
-        let isApplied = { [groups, slot] in
-            groups[slot].applied >= last
-                && groups.withTopic(slot) { $0.appliedNextSequence >= next }
-        }
         commit { [self] in
-            guard !isApplied() else { return confirmLeadership(respond) }
-            wait(until: isApplied) { [self] in confirmLeadership(respond) }
+            let tasks: QueueTasks = services.tasks
+            guard !hasApplied(last, next) else {
+                return tasks.confirmLeadership(for: self, then: finish)
+            }
+            wait { [self] in
+                hasApplied(last, next)
+            } then: { [self] in
+                tasks.confirmLeadership(for: self, then: finish)
+            }
         }
     }
 
-    private func confirmLeadership(_ respond: @escaping Step) {
-        services.lower.replicas.readIndex.request(slot) { [self] result in
-            then { [self] in
-                guard case .applied = result else { return abandon() }
-                end()
-                respond()
-            }
-        }
+    private func hasApplied(_ index: LogIndex, _ next: Sequence) -> Bool {
+        groups[slot].applied >= index && groups.withTopic(slot) { $0.appliedNextSequence >= next }
     }
 
     /// Ends the task, whose caller sends the response.

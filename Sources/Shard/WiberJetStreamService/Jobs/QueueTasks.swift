@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberJetStream
+import WiberReplica
 import WiberShardContext
 
 /// Runs the steps of the requests about job queues, and ends each request exactly once.
@@ -45,6 +46,8 @@ final class QueueTasks {
     private var tasks: [UInt64: QueueTask] = [:]
     private var lines: [Tenant: Line] = [:]
     private var waiters: [GroupSlot: [Waiter]] = [:]
+    /// The last steps of the tasks that have yet to ask for a confirmation of the leadership.
+    private var unconfirmed: [(task: QueueTask, step: Step)] = []
 
     init(_ shard: ShardContext) {
         self.shard = shard
@@ -137,15 +140,46 @@ final class QueueTasks {
         waiters[task.slot, default: []].append(Waiter(task: task, condition: condition, step: step))
     }
 
+    /// Runs a task's last step once a majority has confirmed the leadership; only a step may ask.
+    ///
+    /// The tasks of a queue that ask during one run share a read index.
+    func confirmLeadership(for task: QueueTask, then step: @escaping Step) {
+        unconfirmed.append((task, step))
+    }
+
     /// Runs steps for as long as the turn has time.
-    func resume() {
+    ///
+    /// One step runs in any case if `isOwed`, so that other requests cannot starve these.
+    func resume(isOwed: Bool = true) {
         guard hasWork else { return }
         shard.work.perform(.requests) {
-            // One step always runs, so that other requests cannot starve these.
+            guard isOwed || !shard.work.isExhausted else { return }
             while let (task, step) = ready.popFirst() {
                 shard.work.charge(steps: 32)
                 if task.isActive { step() } else { task.abandon() }
                 if shard.work.isExhausted { break }
+                if ready.isEmpty { requestConfirmations() }
+            }
+            requestConfirmations()
+        }
+    }
+
+    private func requestConfirmations() {
+        guard !unconfirmed.isEmpty else { return }
+        var bySlot: [GroupSlot: [(task: QueueTask, step: Step)]] = [:]
+        for entry in unconfirmed { bySlot[entry.task.slot, default: []].append(entry) }
+        unconfirmed.removeAll(keepingCapacity: true)
+        for (slot, entries) in bySlot.sorted(by: { $0.key < $1.key }) {
+            // The sweep ends the tasks of a former leader, whose slot may have another topic.
+            guard let active = entries.first(where: \.task.isActive)?.task else { continue }
+            active.services.lower.replicas.readIndex.request(slot) { [unowned self] result in
+                for (task, step) in entries {
+                    if case .applied = result {
+                        schedule(task, step)
+                    } else {
+                        schedule(task, task.abandon)
+                    }
+                }
             }
         }
     }
@@ -169,6 +203,9 @@ final class QueueTasks {
         guard line.running.count < Self.lineMax.running, !line.waiting.isEmpty else { return }
         let (task, start) = line.waiting.removeFirst()
         line.running.append(task)
+        guard task.isActive, task.broker.consumerLog.awaitsJobRepair(task.slot) else {
+            return schedule(task, start)
+        }
         schedule(task, when: { !task.broker.consumerLog.awaitsJobRepair(task.slot) }, start)
     }
 }

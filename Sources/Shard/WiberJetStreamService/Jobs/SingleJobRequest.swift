@@ -17,6 +17,8 @@ final class SingleJobRequest {
     private let id: String
     /// The time at which the only job that is meant was published.
     private let created: Timestamp?
+    /// Whether the request is a `JOB.INFO`.
+    private let onlyReads: Bool
     private let task: QueueTask
     private let actions: JobActions
     /// Receives the job's status after the request, or the reason for a refusal.
@@ -27,11 +29,13 @@ final class SingleJobRequest {
     init(
         _ request: JobRequest,
         _ task: QueueTask,
+        onlyReads: Bool,
         completion: @escaping (Result<JobStatus, APIError>) -> Void
     ) {
         id = request.id
         created = request.created
         self.task = task
+        self.onlyReads = onlyReads
         self.completion = completion
         actions = JobActions(task: task)
     }
@@ -42,6 +46,7 @@ final class SingleJobRequest {
     private func describe(following followed: StoredJob?) {
         find(following: followed) { [self] found in
             var status = found.status
+            task.isSettled = found.isSettled && onlyReads
             guard !status.state.isFinal, let job = found.matches.last?.job else {
                 return completion(.success(status))
             }

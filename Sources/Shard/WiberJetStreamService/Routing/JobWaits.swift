@@ -35,7 +35,9 @@ final class JobWaits {
 
     /// Reads the payload of a `JOB.INFO`, if it has a valid wait.
     static func waiting(_ payload: some Collection<UInt8>) -> JobRequest? {
+        // Most requests have no wait, which shows without decoding them.
         guard payload.count <= payloadBytesMax,
+            payload.contains(where: { $0 == UInt8(ascii: "w") || $0 == UInt8(ascii: "\\") }),
             let query = try? JobRequest.table.decode(Array(payload)),
             (1...JobRequest.waitMax).contains(query.wait), !query.isForMany, query.delay.isEmpty
         else { return nil }
@@ -44,18 +46,22 @@ final class JobWaits {
 
     /// Takes over a `JOB.INFO` with a valid wait, or returns `false` for any other.
     func take(_ message: NATSPublish, _ slot: GroupSlot) -> Bool {
-        guard let reply = message.reply.map({ Array($0) }),
-            var query = Self.waiting(message.payload)
-        else { return false }
+        guard let inbox = message.reply, let query = Self.waiting(message.payload) else {
+            return false
+        }
+        let reply: [UInt8] = Array(inbox)
         let account: AccountName = groups[slot].account
         let end: Instant = shard.now + Instant.Span(nanoseconds: query.wait)
         let patience: Instant.Span = (end + Self.graceTime).since(shard.now)
+        let (start, payload): (Instant, [UInt8]) = (shard.now, Array(message.payload))
         var request = NodeRequest(Array(message.subject), [], in: account, patience: patience)
         request.isDirect = true
         request.heldUntil = end
         requester.send(request, in: lane) { [shard, publisher] copy in
-            query.wait = end.since(min(end, shard.now)).nanoseconds
-            JobRequest.table.encode(query).withUnsafeBytes { payload in
+            var rest: JobRequest = query
+            rest.wait = end.since(min(end, shard.now)).nanoseconds
+            let json: [UInt8] = shard.now == start ? payload : JobRequest.table.encode(rest)
+            json.withUnsafeBytes { payload in
                 var shortened: NATSPublish = copy
                 shortened.payload = payload
                 publisher.submit(request: LeaderRequest(shortened), slot)

@@ -162,6 +162,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         streamAPI.editor.endTurn(of: slot)
         streamAPI.exports.endTurn(of: slot)
         streamAPI.jobs.tasks.endTurn(of: slot)
+        defer { streamAPI.jobs.tasks.resume(isOwed: false) }
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         confirm(queue, slot)
         if !queue.hasYielded { shard.work.perform(.requests) { performReady(queue, slot) } }

@@ -2,6 +2,10 @@ import Testing
 import WiberBase
 import WiberJetStream
 import WiberShardContext
+import WiberTopic
+
+@testable import WiberNode
+@testable import WiberReplica
 
 @Suite("A status request that waits for the end of its job")
 struct JobWaitTests {
@@ -33,6 +37,45 @@ struct JobWaitTests {
             )
             harness.run(for: .milliseconds(500))
         }
+    }
+
+    @Test func `a committed end is reported without waiting for the commits of other jobs`() throws
+    {
+        let desk = JobDesk()
+        let (harness, caller) = (desk.harness, Caller(desk))
+        desk.add("a")
+        caller.wait(for: "a")
+        #expect(desk.pull())
+        let groups = try #require(harness.machines[0].core).groups
+        let slot = try #require(groups.slotOfName[TopicName(qualified: "mail")])
+        let other = harness.natsClient(0)
+        harness.slowWrites = 100...100
+        desk.answer(#"+ACK {"result":7}"#, settling: .milliseconds(1))
+        for _ in 0..<100 where !groups[slot].topic.isRemoved(Sequence(1)) {
+            harness.send(other, Array("PUB mail.other.send 1\r\nx\r\n".utf8))
+            harness.run(for: .milliseconds(10))
+        }
+        harness.run(for: .milliseconds(10))
+        #expect(groups[slot].applied < groups[slot].lastEntry.index)
+        #expect(caller.statuses.map(\.result) == [Array("7".utf8)])
+    }
+
+    @Test func `status requests that arrive together share their read indexes`() throws {
+        let desk = JobDesk(nodes: 3)
+        let (harness, caller) = (desk.harness, Caller(desk))
+        desk.add("a")
+        let line = "PUB $JS.API.JOB.INFO.mail.acme ack.\(caller.client.name) 10\r\n"
+        let request = line + #"{"id":"a"}"# + "\r\n"
+        harness.send(caller.client, Array(String(repeating: request, count: 16).utf8))
+        let leader = try #require(harness.machines[0].core)
+        var most: UInt64 = 0
+        #expect(
+            harness.run {
+                most = max(most, leader.metric("wiber_read_index_waiting"))
+                return caller.statuses.count == 16
+            }
+        )
+        #expect((1...2).contains(most))
     }
 
     @Test func `a wait for an earlier job does not get the result of a later one`() throws {

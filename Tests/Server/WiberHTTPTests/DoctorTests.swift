@@ -214,7 +214,7 @@ struct DoctorTests {
         )
         var consumers = scan()
         let found = Diagnosis(snapshot(), consumers, .hidden, accountQueues: [queue]).findings
-        let remedy: String = found.first?.text().remedy ?? ""
+        let remedy: String = found.first?.entry(for: .global).remedy ?? ""
         #expect(remedy.contains("`wiber mqtt rm --account blue -- '-a b'`"))
         consumers.isVisible = { _ in false }
         #expect(Diagnosis(snapshot(), consumers, .hidden, accountQueues: [queue]).findings.isEmpty)

@@ -490,6 +490,22 @@ struct FindingKindTests {
         #expect(text.contains("`wiber standby stop --account shop`"))
     }
 
+    @Test(arguments: Finding.Kind.allCases)
+    func `no advice acts in the account of a reader from another one`(kind: Finding.Kind) throws {
+        var situation = Situation()
+        try situation.cause(kind)
+        let reader: AccountName = try #require(AccountName("overseers"))
+        for finding in situation.diagnosis.all where finding.topic != nil || finding.account != nil
+        {
+            let entry: DoctorReport.Finding = finding.entry(for: reader)
+            for rest in (entry.cause + entry.remedy).split(separator: "`wiber ").dropFirst() {
+                let words: [Substring] = rest.prefix { $0 != "`" }.split(separator: " ")
+                let isGeneral: Bool = ["backup", "cluster", "config", "data"].contains(words[0])
+                #expect(words.count { $0 == "--account" } == (isGeneral ? 0 : 1), "\(words)")
+            }
+        }
+    }
+
     @Test func `a few bad publishes are no warning`() throws {
         var situation = Situation()
         situation.orders.trouble.refusal = .init(.wrongTopic, at: Self.now)

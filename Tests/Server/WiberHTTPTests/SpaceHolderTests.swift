@@ -61,6 +61,7 @@ struct SpaceHolderTests {
         let endsWithWindow = part == .ids || part == .messages
         #expect(text.remedy.contains("`wiber queue edit --dedup-window`") == endsWithWindow)
         #expect(text.remedy.hasSuffix(" You can also add disk space."))
+        #expect(text.remedy.hasPrefix("Log in as a user of the account that has the topic."))
     }
 
     @Test func `other files count for the disk, but not for the quota`() throws {
@@ -123,9 +124,9 @@ struct SpaceHolderTests {
         let findings = Diagnosis(state, make.scan(), .hidden).findings
             .filter { $0.kind == .topicRefusing }
         #expect(findings.map(\.severity) == [severity])
-        let entry = try #require(findings.first).entry
+        let entry = try #require(findings.first).entry(for: .global)
         #expect(entry.cause.hasSuffix("refused publishes in 1 other topic (shop/logs)."))
-        #expect(entry.remedy.contains("In shop/logs, delete messages with `wiber topic purge`"))
-        #expect(entry.remedy.contains("In shop/OBJ_files, delete objects with `wiber object rm`"))
+        #expect(entry.remedy.contains("In shop/logs, delete messages with `wiber topic purge "))
+        #expect(entry.remedy.contains("In shop/OBJ_files, delete objects with `wiber object rm "))
     }
 }

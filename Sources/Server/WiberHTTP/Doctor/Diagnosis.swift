@@ -43,6 +43,8 @@ struct Diagnosis {
     private let consumerAge: Duration?
     private let isChecking: Bool
     private let timeZones: TimeZoneSurvey
+    /// The account in which the reader's commands act unless they name another.
+    private let reader: AccountName
 
     /// `backupAgeMax` is in nanoseconds, and `configuration` is `nil` while its survey runs.
     ///
@@ -54,8 +56,10 @@ struct Diagnosis {
         configuration: ConfigurationReport? = ConfigurationReport(),
         users: UserCensus = UserCensus(),
         accountQueues: [UsageReport.MQTTQueue] = [],
-        backupAgeMax: UInt64? = nil
+        backupAgeMax: UInt64? = nil,
+        reader: AccountName = .global
     ) {
+        self.reader = reader
         self.snapshot = snapshot
         consumerAge = consumers.scan == nil ? nil : consumers.age
         let isWaiting = consumers.scan == nil || configuration == nil
@@ -197,9 +201,9 @@ struct Diagnosis {
         report.consumersAgeMs = consumerAge.map { UInt64($0 / .milliseconds(1)) }
         report.checking = isChecking
         if !timeZones.versions.isEmpty { report.timeZoneRules = timeZones.versions }
-        report.findings = listed.map(\.entry)
+        report.findings = listed.map { $0.entry(for: reader) }
         report.omitted = findings.count - report.findings.count
-        report.silenced = silenced.prefix(5 * Self.listedMax).map(\.entry)
+        report.silenced = silenced.prefix(5 * Self.listedMax).map { $0.entry(for: reader) }
         report.silences = silences.map(\.entry)
         for finding in all { report.counts[finding.kind.rawValue, default: 0] += 1 }
         return report

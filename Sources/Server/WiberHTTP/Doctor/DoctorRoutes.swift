@@ -140,7 +140,8 @@ struct DoctorRoutes: Sendable {
             configuration: compared,
             users: census ?? UserCensus(),
             accountQueues: queues,
-            backupAgeMax: backupAgeMax
+            backupAgeMax: backupAgeMax,
+            reader: caller.ownAccount
         )
         var report = diagnosis.report
         guard withChecklist else { return report }

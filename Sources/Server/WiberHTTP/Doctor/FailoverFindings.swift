@@ -28,8 +28,7 @@ enum FailoverFindings {
             let text = Finding.Text(
                 title: "\(account.isGlobal ? "The global account" : "Account \(account)") \(state)",
                 cause: role.note.isEmpty ? cause : "\(cause) \(role.note)",
-                remedy: role.advice.map { scoped($0, to: account) }
-                    ?? "Its standby is stopped. Run `wiber standby start`."
+                remedy: role.advice ?? "Its standby is stopped. Run `wiber standby start`."
             )
             return Finding(severity: severity, kind: kind, account: account) { text }
         }
@@ -56,18 +55,9 @@ enum FailoverFindings {
         }
     }
 
-    /// Limits the commands in a text to one account, because they would stop or promote all.
-    private static func scoped(_ text: String, to account: AccountName) -> String {
-        guard !account.isGlobal else { return text }
-        return text.replacing(/`(wiber standby (?:stop|promote)[a-z -]*)`/) {
-            "`\($0.1)\(ShellCommand.account(account))`"
-        }
-    }
-
     private static func finding(about topic: HealthSnapshot.Topic) -> Finding? {
         guard topic.standby != .none else { return nil }
         let name = topic.name
-        let argument: ShellCommand = "\(name.name)\(.account(name.account))"
         if topic.standby == .saved, topic.messages > 0 {
             return Finding(
                 severity: .warning,
@@ -81,7 +71,7 @@ enum FailoverFindings {
                     cause:
                         "This cluster had them before it became a standby, and the primary may lack them.",
                     remedy:
-                        "Publish those that you need to the primary. Then run `\(shell: "wiber topic rm \(argument)")`."
+                        "Publish those that you need to the primary. Then run `\(shell: "wiber topic rm \(name.name)")`."
                 )
             }
         }
@@ -90,7 +80,7 @@ enum FailoverFindings {
             .init(
                 title: "Topic \(name) is inert",
                 cause: "A restore has left it so. It takes no publishes, and deletes no messages.",
-                remedy: "Run `\(shell: "wiber topic activate \(argument)")`, or delete the topic."
+                remedy: "Run `\(shell: "wiber topic activate \(name.name)")`, or delete the topic."
             )
         }
     }

@@ -156,8 +156,10 @@ struct Finding: Sendable {
             && matches(scope.topic, topic?.name.text) && matches(scope.consumer, consumer)
     }
 
-    var entry: DoctorReport.Finding {
-        let text = text()
+    /// The finding as a user of the account `reader` gets it.
+    func entry(for reader: AccountName) -> DoctorReport.Finding {
+        var text: Text = text()
+        if let owner = topic?.account ?? account { text = text.scoped(to: owner, for: reader) }
         let names = Dictionary(uniqueKeysWithValues: subject)
         var entry = DoctorReport.Finding()
         entry.severity = "\(severity)"

@@ -44,7 +44,7 @@ enum LinkFindings {
         let isSession: Bool = queue.consumer.hasPrefix("session_")
         let owner: String = queue.owner.isEmpty ? queue.consumer : queue.owner
         let operand: ShellCommand = isSession ? " \(owner)" : ""
-        let command: String = "`\(shell: "wiber mqtt rm\(.account(account))\(operand)")`"
+        let command: String = "`\(shell: "wiber mqtt rm\(operand)")`"
         let text = Finding.Text(
             title:
                 "MQTT \(isSession ? "session" : "subscription") \(ShellCommand(arguments: [owner])) has a"

@@ -42,7 +42,6 @@ enum RecoveryFindings {
         }
         return topics.map { topic in
             Finding(severity: .notice, kind: .topicSingleReplica, topic: topic.name) {
-                let account: ShellCommand = .account(topic.name.account)
                 let verb = nodeCount < 3 ? "Add a third node, and run" : "Run"
                 let place = topic.standby == .follower ? " on the primary" : ""
                 return .init(
@@ -50,7 +49,7 @@ enum RecoveryFindings {
                     cause: "It stops with its node, and is lost with that node's disk. Some NATS"
                         + " clients ask for one replica by default.",
                     remedy: "\(verb)"
-                        + " `\(shell: "wiber topic replicas \(topic.name.name) 3\(account)")`\(place)."
+                        + " `\(shell: "wiber topic replicas \(topic.name.name) 3")`\(place)."
                 )
             }
         }

@@ -36,12 +36,15 @@ struct SpaceHolders {
     private let holders: [Holder]
     /// A sentence on how to get more space, which always helps.
     private let enlargement: String
+    /// Whether the topics can be in any account, so that the commands cannot name it.
+    private let spansAccounts: Bool
 
-    private init(_ all: [Holder], enlargement: String) {
+    private init(_ all: [Holder], enlargement: String, spansAccounts: Bool) {
         let least = max(1, all.reduce(0) { $0 &+ $1.bytes } / Self.shareDivisor)
         let large = all.filter { $0.bytes >= least }.sorted { $0.bytes > $1.bytes }
         holders = Array(large.prefix(Self.namedMax))
         self.enlargement = enlargement
+        self.spansAccounts = spansAccounts
     }
 
     /// The holders of one of a node's disk budgets; `nil` for any other budget.
@@ -64,11 +67,11 @@ struct SpaceHolders {
         }
         all.append(Holder(content: .writeAheadLog, bytes: disk?.walBytes ?? 0))
         guard budget != .diskQuota else {
-            self.init(all, enlargement: "raise disk_quota.")
+            self.init(all, enlargement: "raise disk_quota.", spansAccounts: true)
             return
         }
         all.append(Holder(content: .otherFiles, bytes: disk?.otherBytes ?? 0))
-        self.init(all, enlargement: "add disk space.")
+        self.init(all, enlargement: "add disk space.", spansAccounts: true)
     }
 
     /// The holders of the storage limit that applies to `topic`, which is one of `pool`.
@@ -103,7 +106,7 @@ struct SpaceHolders {
             holders = [messages]
         }
         let setting = topic.storage.pool.isMemory ? "max_memory" : "max_disk"
-        self.init(holders, enlargement: "raise the account's \(setting).")
+        self.init(holders, enlargement: "raise the account's \(setting).", spansAccounts: false)
     }
 
     /// One sentence for each holder, with a leading space; empty if no holder is known.
@@ -121,7 +124,11 @@ struct SpaceHolders {
         guard !holders.isEmpty else {
             return enlargement.prefix(1).uppercased() + enlargement.dropFirst()
         }
-        return (holders.map(Self.action) + ["You can also " + enlargement]).joined(separator: " ")
+        var actions: [String] = holders.map(Self.action)
+        if spansAccounts, holders.flatMap(\.topics).contains(where: { !$0.name.account.isGlobal }) {
+            actions.insert("Log in as a user of the account that has the topic.", at: 0)
+        }
+        return (actions + ["You can also " + enlargement]).joined(separator: " ")
     }
 
     private static func subject(_ content: Content) -> String {

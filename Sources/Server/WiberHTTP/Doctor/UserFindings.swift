@@ -65,8 +65,7 @@ enum UserFindings {
 
     private static func keptOut(_ entry: UserCensus.Entry, isDisabled: Bool) -> Finding? {
         guard entry.shadowed > 0 else { return nil }
-        let option: ShellCommand = .account(entry.account)
-        let removal = "remove them with `\(shell: "wiber user rm\(option)")`."
+        let removal = "remove them with `wiber user rm`."
         let (kind, cause, remedy): (Finding.Kind, String, String)
         if isDisabled {
             kind = .usersDisabled
@@ -79,9 +78,7 @@ enum UserFindings {
         } else {
             kind = .usersShadowed
             cause = "The configuration file has their names or NKeys, or a callout decides."
-            remedy =
-                "`\(shell: "wiber user ls\(option)")` marks them. Change the file, or"
-                + " \(removal)"
+            remedy = "`wiber user ls` marks them. Change the file, or \(removal)"
         }
         let users = Wording.count(entry.shadowed, "stored user")
         let title = "\(users) of account \(entry.account) cannot log in"

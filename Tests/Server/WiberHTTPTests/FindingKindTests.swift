@@ -365,6 +365,28 @@ struct FindingKindTests {
         #expect(MetricsText.render(situation.diagnosis.metrics).contains(line))
     }
 
+    @Test func `a node that lacks some consumers blames none for dead letters`() {
+        var situation = Situation()
+        situation.state.topics.append(situation.make.topic("failed"))
+        let settings =
+            #""wiber_dead_letters":{"copied":3},"config":{"metadata":{"wiber.dlq":"failed"}}"#
+        situation.scan.add([situation.make.consumer(pending: 0, "", settings)], of: "orders")
+        func hasSeries(_ labels: String) -> Bool {
+            MetricsText.render(situation.diagnosis.metrics)
+                .contains(#"wiber_finding{kind="dead_letters",severity="warning",\#(labels)} 1"#)
+        }
+        #expect(hasSeries(#"topic="orders",consumer="c""#))
+        situation.scan.partialAccounts = [.global]
+        #expect(hasSeries(#"topic="failed""#))
+
+        // The doctor sees all consumers, so an operator may silence the one that it names.
+        var scope = Silence.Scope(kind: "dead_letters")
+        (scope.topic, scope.consumer) = ("orders", "c")
+        #expect(situation.diagnosis.all.map { $0.isCovered(by: scope) } == [true])
+        scope.consumer = "other"
+        #expect(situation.diagnosis.all.map { $0.isCovered(by: scope) } == [false])
+    }
+
     @Test func `the advice for a full queue names the commands for queues`() throws {
         var situation = Situation()
         situation.makeQueue()

@@ -305,7 +305,10 @@ enum ConsumerFindings {
         guard let sources = consumers.scan?.deadLetterSources[topic.name],
             sources.contains(where: { consumers.isVisible($0.topic) })
         else { return [] }
-        let sole: ConsumerScan.DeadLetterSource? = sources.count == 1 ? sources[0] : nil
+        let suspect: ConsumerScan.DeadLetterSource? = sources.count == 1 ? sources[0] : nil
+        // The letters may belong to a consumer that another node leads.
+        let isPartial: Bool = consumers.scan?.partialAccounts.contains(topic.name.account) == true
+        let sole: ConsumerScan.DeadLetterSource? = isPartial ? nil : suspect
         let cause: String
         if let sole {
             cause = "Consumer \(sole.consumer) of \(sole.topic) gave up on messages."
@@ -323,6 +326,7 @@ enum ConsumerFindings {
             kind: .deadLetters,
             topic: sole?.topic ?? topic.name,
             consumer: sole?.consumer,
+            suspect: suspect,
             weight: topic.messages
         ) {
             .init(

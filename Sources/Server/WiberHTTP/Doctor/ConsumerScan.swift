@@ -28,6 +28,8 @@ struct ConsumerScan: Sendable {
     private(set) var deadLetterSources: [TopicName: [DeadLetterSource]] = [:]
     /// The consumer of the oldest letter in each topic that several consumers share.
     private(set) var oldestLetters: [TopicName: DeadLetterSource] = [:]
+    /// The accounts with consumers that the scan leaves out, because other nodes lead them.
+    var partialAccounts: Set<AccountName> = []
     /// The accounts that have MQTT sessions.
     var mqttAccounts: Set<AccountName> = []
     /// The topics with a durable consumer that acknowledges, and lacks dead letters or a delivery limit.

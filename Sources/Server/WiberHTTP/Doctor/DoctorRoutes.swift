@@ -208,6 +208,10 @@ struct DoctorRoutes: Sendable {
             next = slice.next
         }
         let snapshot = try await host.scan { $0.healthSnapshot(of: nil, withNodeDetails: false) }
+        let others: [HealthSnapshot.Topic] = snapshot.topics.filter {
+            $0.consumers > 0 && !$0.isLedHere
+        }
+        scan.partialAccounts = Set(others.map(\.name.account))
         scan.jobs = await QueueScan.run(in: snapshot, chosen: \.isLedHere, send: host.ask)
         scan.standbys = await standbys(among: snapshot.topics.filter(\.isLedHere), host)
         return scan

@@ -126,6 +126,8 @@ struct Finding: Sendable {
     var consumer: String?
     /// The client ID of an MQTT session.
     var clientID: String?
+    /// The consumer that the finding may be about if a node could see all, which a silence can name.
+    var suspect: ConsumerScan.DeadLetterSource?
     /// Orders the findings of one kind, with the largest first.
     var weight: UInt64 = 0
     /// The findings that would explain this one, into the first of which it is folded.
@@ -151,9 +153,12 @@ struct Finding: Sendable {
         func matches(_ wanted: ByteString, _ value: String?) -> Bool {
             wanted.isEmpty || wanted.text == value
         }
+        func names(_ topic: TopicName?, _ consumer: String?) -> Bool {
+            matches(scope.topic, topic?.name.text) && matches(scope.consumer, consumer)
+        }
         return scope.kind.text == kind.rawValue && matches(scope.node, node)
             && matches(scope.account, (topic?.account ?? account)?.description)
-            && matches(scope.topic, topic?.name.text) && matches(scope.consumer, consumer)
+            && (names(topic, consumer) || names(suspect?.topic, suspect?.consumer))
     }
 
     /// The finding as a user of the account `reader` gets it.

@@ -10,7 +10,9 @@ extension EndToEnd {
             #expect(result.isSuccess, "\(result.errors.suffix(8_000))")
         }
 
-        @Test(arguments: ["stranger", "impostor", "files", "changed_file", "held_level"])
+        @Test(arguments: [
+            "stranger", "impostor", "files", "joining_node", "changed_file", "held_level",
+        ])
         func `only nodes with the secret take part`(name: String) throws { try check(name) }
 
         @Test func `a node of another user needs a secret file`() throws {

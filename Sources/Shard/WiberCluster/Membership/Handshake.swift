@@ -227,20 +227,7 @@ package final class Handshake {
                     + " \(shard.selfID)."
             )
         }
-        guard let peerIndex else {
-            guard shard.configuration.routes == nil else {
-                return (.unknownNode, "Node \(hello.node) is not known as a member yet.")
-            }
-            return (
-                .unknownNode,
-                ownCluster == .zero || meta.state.nodes.isEmpty
-                    ? "Node \(hello.node) is not in this cluster's configuration. Add it"
-                        + " to `nodes` on every node."
-                    : "Node \(hello.node) is not a member of the cluster yet. Run"
-                        + " `\(shell: "wiber cluster add-node \(hello.node)")` against an existing"
-                        + " member."
-            )
-        }
+        guard let peerIndex else { return (.unknownNode, strangerRefusal(of: hello)) }
         if ownCluster != .zero, hello.cluster != .zero, ownCluster != hello.cluster {
             return (
                 .otherCluster,
@@ -261,6 +248,25 @@ package final class Handshake {
         if let text = levelRefusal(of: hello) { return (.level, text) }
         if let text = storeRefusal(of: hello, peers[peerIndex].id) { return (.otherStore, text) }
         return nil
+    }
+
+    /// The reason to refuse a sender that this node does not know.
+    private func strangerRefusal(of hello: Hello) -> String {
+        guard shard.configuration.routes == nil else {
+            return "Node \(hello.node) is not known as a member yet."
+        }
+        let ownCluster: UniqueID = log.superblock.clusterID
+        guard ownCluster == .zero || meta.state.nodes.isEmpty else {
+            return "Node \(hello.node) is not a member of the cluster yet. Run"
+                + " `\(shell: "wiber cluster add-node \(hello.node)")` against an existing member."
+        }
+        // The file of a joining node need not list all members, so there is nothing to correct.
+        if hello.cluster != .zero, ownCluster == .zero || ownCluster == hello.cluster {
+            return "Node \(shard.configuration.nodeName) has not joined the cluster of"
+                + " \(hello.node) yet."
+        }
+        return "Node \(hello.node) is not in this cluster's configuration. Add it"
+            + " to `nodes` on every node."
     }
 
     /// The reason to refuse a member that has returned with another data directory, or `nil`.

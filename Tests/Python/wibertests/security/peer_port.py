@@ -148,6 +148,21 @@ def check_files():
         until(lambda: re.search(cause, third.output()), cause)
 
 
+def check_joining_node():
+    """A joining node without the secret gets no advice about the members that its file leaves out."""
+    cluster = new_cluster(secret_file("secret")).start()
+    joining = Cluster("insecure_peers: true", ["n4"], name="joining")
+    STACK.callback(joining.kill)
+    node = joining.first
+    joining.nodes.insert(0, cluster.first)
+    joining.configure("insecure_peers: true")
+    joining.nodes.remove(cluster.first)
+    cluster.api("POST", "/api/nodes", {"id": "n4", "host": "127.0.0.1", **node.ports})
+    node.start("--join").await_log("asks for a peer secret that this node does not have")
+    node.await_log("Node n4 has not joined the cluster of n[23] yet")
+    assert "to `nodes`" not in node.output(), node.output()
+
+
 def check_changed_file():
     """A reload says that a new secret needs a restart, and `config check` refuses a file that everyone can read."""
     cluster = new_cluster()

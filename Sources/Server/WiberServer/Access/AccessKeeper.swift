@@ -39,7 +39,8 @@ final class AccessKeeper: Sendable {
 
     /// Reads and updates the files, which blocks and must precede the opening of the log.
     ///
-    /// - Throws: The disk's error, if a new directory cannot be marked or a reset cannot resume.
+    /// - Throws: ``AdminLockout``, or the disk's error if a new directory cannot be marked or a
+    ///   reset cannot resume.
     init(
         _ files: AccessFiles,
         policy file: AccessPolicy,
@@ -48,6 +49,9 @@ final class AccessKeeper: Sendable {
         isAlone: Bool,
         logger: Logger
     ) throws {
+        if files.hasLogin, let lockout = AdminLockout(under: file, adminPath: files.adminPath) {
+            throw lockout
+        }
         self.files = files
         self.allowsAnonymous = allowsAnonymous
         self.logger = logger

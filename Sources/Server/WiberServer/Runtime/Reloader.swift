@@ -185,14 +185,7 @@ struct Reloader: Sendable {
         guard !ClientPort.allCases.contains(where: opens) else {
             throw Refusal(description: "Turning authentication off needs a restart.")
         }
-        let admitsNobody: Bool =
-            policy.isEnabled && policy.users.isEmpty && policy.tokens.providers.isEmpty
-        guard !admitsNobody || access.adminPassword == nil else {
-            throw Refusal(
-                description: "`authorization` replaces the generated admin, but has no users. Add"
-                    + " a user with `role: admin` to it."
-            )
-        }
+        if access.adminPassword != nil, let lockout = AdminLockout(under: policy) { throw lockout }
         guard policy.accounts.system == old.accounts.system else {
             throw Refusal(description: "A new system_account needs a restart.")
         }

@@ -13,7 +13,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from wibertests.rig.checks import STACK, eventually, expect, run_check, until
+from wibertests.rig.checks import PATIENCE, STACK, eventually, expect, run_check, until
 from wibertests.rig.connection import Connection
 from wibertests.rig.nodes import Cluster, Node
 from wibertests.rig.paths import BINARY
@@ -208,7 +208,7 @@ def check_deferred_reset():
 
 
 def check_access_keys():
-    """A reload that only adds root keys does not lock the admin out."""
+    """Neither a reload nor a restart that only adds root keys locks the admin out."""
     cluster = new_cluster(nodes=1).start()
     advice = cluster.run("user", "add", "shop", "--unrestricted", "--access-key", status=1)
     assert "replaces the generated admin" in advice
@@ -216,7 +216,19 @@ def check_access_keys():
     Path("access.keys").write_bytes(base64.b64encode(os.urandom(32)))
     cluster.configure("authorization: {access_key_file: access.keys}")
     assert "replaces the generated admin" in cluster.run("config", "reload", status=1)
-    expect_closed(cluster.first)
+    node = cluster.first
+    password = expect_closed(node)
+    Path("password").write_text("secret-of-bob")
+    cluster.run("user", "add", "bob", "--unrestricted", "--password-file", "password")
+
+    cluster.stop()
+    expect(node.start().process.wait(PATIENCE), 1)
+    assert "replaces the generated admin" in node.output().splitlines()[-1], node.output()
+    expect(password_of(node), password)
+    file_of(node).unlink()
+    node.start().await_ready()
+    expect((verdict(node), verdict(node, password)), (REFUSED, REFUSED))
+    until(lambda: verdict(node, "secret-of-bob", "bob") == "PONG", "the stored user's login")
 
 
 def check_tenants():

@@ -22,6 +22,9 @@ extension AccessPolicy {
         guard accounts[user.account] != nil else {
             return "The account \(user.account) does not exist. Add it to the configuration file."
         }
+        if source == .generatedAdmin || source == .awaitedAdmin, self[user.name] != nil {
+            return "The generated admin has the name '\(user.name)'. Choose another name."
+        }
         if reserves(user.name) {
             return "The configuration file reserves the name '\(user.name)'. Choose another name."
         }

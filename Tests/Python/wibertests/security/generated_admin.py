@@ -100,6 +100,7 @@ def check_formation():
     cluster.run("user", "add", "shop", "--preset", "publisher:news")
     assert password in wiber("admin", "show", "cluster")
     assert "wiber admin reset" in cluster.run("user", "rm", "wiber-admin", "--yes", status=1)
+    assert "The generated admin has the name" in cluster.run("user", "add", "wiber-admin", "--unrestricted", status=1)
     assert "news" in wiber("topic", "ls", "--context", str(file_of(cluster.first)))
     cluster.reload("max_payload: 2MiB")
     replace(cluster, "n1")

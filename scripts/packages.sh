@@ -56,6 +56,7 @@ needed_by_tests=$needed_to_package'
 /usr/bin/openssl|openssl
 /usr/bin/curl|curl
 /usr/bin/wrk|wrk
+/usr/bin/redis-check-rdb|redis-tools
 /usr/share/doc/libcbor0.8|libcbor0.8
 /usr/share/doc/libconfig9|libconfig9
 /usr/share/doc/libhoel1.4|libhoel1.4
@@ -158,7 +159,7 @@ as_root() {
 }
 
 # Installs what the end-to-end tests run: NATS, MQTT and SQS clients, Playwright, promtool, moto, Helm,
-# Compose, actionlint, nginx, HAProxy, the identity provider Glewlwyd, and the nats-server that Wiber is compared with.
+# Compose, actionlint, nginx, HAProxy, the identity provider Glewlwyd, and nats-server and Redis for comparisons.
 clients() {
     local sources=Tests/Clients built=.build/clients program
     local wanted="Tests/Python/requirements.txt Tests/Python/server.txt"
@@ -210,6 +211,8 @@ clients() {
     for program in nginx haproxy; do
         if [ ! -x "$built/$program" ]; then unpack "$program" "usr/sbin/$program" "$built"; fi
     done
+    # The package redis-server would start a service, and its program is only this link.
+    ln -sf /usr/bin/redis-check-rdb "$built/redis-server"
     if [ ! -d "$built/glewlwyd" ]; then unpack glewlwyd . "$built/glewlwyd"; fi
     if ! cmp -s "Tests/Python/programs.txt" "$built/programs/programs.txt"; then
         .venv/bin/python scripts/install-programs "Tests/Python/programs.txt" "$built/programs"

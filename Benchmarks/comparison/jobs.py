@@ -23,7 +23,7 @@ from wibertests.rig.paths import BINARY, ROOT
 
 KEYS = 100
 SECONDS_MAX = 900
-# generator/publisher.c derives the key and the ID of a job from its number with these.
+# The generator derives the key and the ID of a job from its number with these.
 KEY_STRIDE = 104_729
 ID_START = "5f0c9a7e-31d4-4b6e-9c28-d7"
 WORKERS = {"workers": 4, "consumer": "workers", "keys": KEYS}

@@ -1,4 +1,4 @@
-"""Compare Wiber with RabbitMQ, nats-server and the floor, a server that only syncs and replies.
+"""Compare Wiber with RabbitMQ, nats-server, Redis and the floor, a server that only syncs and replies.
 
 A full run takes about ten minutes. It rewrites the chart, docs/benchmarks.md and the README, and
 keeps its results in Benchmarks/results.json. A partial run only prints its tables.
@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 
 from comparison import pages, products
-from comparison.loads import LOADS, PRODUCTS, SYNC_DELAY, applies, cell_name, outcome
+from comparison.loads import LOADS, PRODUCTS, SYNC_DELAY, cell_name, obstacle, outcome
 from comparison.rows import SIZES
 from comparison.servers import Failure, build, describe_machine, run_main
 from wibertests.rig.paths import ROOT
@@ -61,7 +61,7 @@ def parse_options():
 
 def scaled(load, scale):
     options = {"ids": 1, "size": 256, "warm_up": WARM_UP_SECONDS * scale, "seconds": SECONDS * scale} | load.options
-    for name in options.keys() & {"connections", "topics", "window", "workers"}:
+    for name in options.keys() & {"connections", "keys", "topics", "window", "workers"}:
         options[name] = max(2, round(options[name] * min(scale, 1)))
     return options
 
@@ -76,7 +76,7 @@ def measure_loads(product, nodes, loads, options, record):
                 cluster = cluster or running.enter_context(products.start(product, nodes, options.directory, wrapper))
                 if options.scale >= 1:
                     os.sync()  # No load pays for the unsynced writes of the one before.
-                sample = round(cluster.rate(scaled(load, options.scale)), 1)
+                sample = round(cluster.rate(load.kind, scaled(load, options.scale)), 1)
             except (Failure, OSError, AssertionError, LookupError, subprocess.TimeoutExpired) as error:
                 sample, cluster = f"{type(error).__name__}: {error}", None
                 running.close()
@@ -104,7 +104,7 @@ def measure(options):
 
     sizes = [options.nodes] if options.nodes else SIZES
     for _, nodes, product in itertools.product(range(options.rounds), sizes, options.products):
-        wanted = [load for load in LOADS if load.name in options.loads and applies(load, product)]
+        wanted = [load for load in LOADS if load.name in options.loads and obstacle(load, nodes, product) is None]
         for _, loads in itertools.groupby(wanted, lambda load: load.has_slow_disk):
             measure_loads(product, nodes, loads, options, record)
     return results

@@ -4,9 +4,12 @@ import json
 import textwrap
 
 from comparison import chart
-from comparison.loads import LOADS, PRODUCTS, outcome
+from comparison.loads import measured, outcome
 from comparison.report import replace_marked, table
 from comparison.rows import SIZES
+
+# The real servers that sync. Wiber is last, so that it loses a tie.
+SYNCING = ("rabbitmq", "nats-sync", "redis", "wiber")
 
 
 def setup(results):
@@ -20,7 +23,7 @@ def cells(results, load, nodes, products):
     """Formats the rates of one load. The highest rate among the real servers that sync is bold."""
     rates = {product: outcome(results, load, nodes, product) for product in products}
     texts = {product: chart.label(rate) for product, rate in rates.items()}
-    if rivals := [product for product in ("rabbitmq", "nats-sync", "wiber") if not isinstance(rates[product], str)]:
+    if rivals := [product for product in SYNCING if not isinstance(rates.get(product, ""), str)]:
         best = max(rivals, key=rates.get)
         texts[best] = f"**{texts[best]}**"
     return [load.title, *texts.values()]
@@ -34,14 +37,16 @@ def share_of_floor(results, load, nodes):
 def tables(results):
     parts = [setup(results)]
     for nodes, title in SIZES.items():
-        rows = [[*cells(results, load, nodes, PRODUCTS), share_of_floor(results, load, nodes)] for load in LOADS]
-        parts.append(table([f"{title}, per second", *PRODUCTS.values(), "Wiber ÷ floor"], rows))
+        loads, products = measured(results, [nodes])
+        if rows := [[*cells(results, load, nodes, products), share_of_floor(results, load, nodes)] for load in loads]:
+            parts.append(table([f"{title}, per second", *products.values(), "Wiber ÷ floor"], rows))
     return "\n\n".join(parts)
 
 
 def summary(results):
-    products = {product: title for product, title in PRODUCTS.items() if product != "floor"}
-    rows = [cells(results, load, 3, products) for load in LOADS]
+    loads, products = measured(results, [3])
+    products.pop("floor", None)
+    rows = [cells(results, load, 3, products) for load in loads]
     return table(["Three nodes, per second", *products.values()], rows) + "\n\n" + setup(results)
 
 

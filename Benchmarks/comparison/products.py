@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import secrets
 import shutil
 import socket
@@ -15,10 +16,19 @@ from wibertests.rig.paths import BINARY, NATS_SERVER, ROOT
 from wibertests.rig.ports import free_port, free_ports
 
 RABBITMQ = ROOT / ".build/clients/rabbitmq"
+DEBIAN_REDIS = ROOT / ".build/clients/redis-server"
+# The settings with which NATS clients create a bucket.
+BUCKET = {
+    "max_msgs_per_subject": 1,
+    "discard": "new",
+    "allow_direct": True,
+    "allow_rollup_hdrs": True,
+    "deny_delete": True,
+}
 
 
 def start(product, nodes, directory, wrapper):
-    cluster = {"floor": Floor, "rabbitmq": RabbitMQ}.get(product, JetStream)(product, directory)
+    cluster = {"floor": Floor, "rabbitmq": RabbitMQ, "redis": Redis}.get(product, JetStream)(product, directory)
     try:
         cluster.start(nodes, wrapper)
     except BaseException:
@@ -34,8 +44,22 @@ def version(product):
     if product == "rabbitmq":
         [record] = RABBITMQ.glob("conda-meta/rabbitmq-server-*.json")
         return f"RabbitMQ {json.loads(record.read_text())['version']}"
+    if product == "redis":
+        return f"Redis {redis_version(find_redis())}"
     if product != "floor":
         return f"nats-server {run(NATS_SERVER, '--version').split()[-1].removeprefix('v')}"
+
+
+def redis_version(program):
+    return re.search(r"v=([\d.]+)", run(program, "--version"))[1]
+
+
+def find_redis():
+    """Returns the newer of Debian's server and the one on the PATH."""
+    programs = list(filter(None, map(shutil.which, ["redis-server", str(DEBIAN_REDIS)])))
+    if not programs:
+        raise Failure("redis-server is missing. Run ./dev bench, which installs it.")
+    return os.path.abspath(max(programs, key=lambda program: list(map(int, redis_version(program).split(".")))))
 
 
 class Product(contextlib.ExitStack):
@@ -58,6 +82,11 @@ class Product(contextlib.ExitStack):
         words = [f"{name}={value}" for name, value in ({"port": self.port} | load).items()]
         return json.loads(run(build_generator(self.directory), *words, timeout=10 * load["seconds"] + 4 * PATIENCE))
 
+    def fill(self, load, **place):
+        """Writes each key twice, so that a replica that lags has it too."""
+        options = {name: load[name] for name in ("connections", "keys", "size")}
+        self.generate(**options, **place, messages=2 * load["keys"], seconds=PATIENCE)
+
 
 def await_port(node):
     def connect():
@@ -76,7 +105,7 @@ class Floor(Product):
         command = [program, "leader", self.port, *followers]
         await_port(self.launch(Node("leader", command, {"port": self.port}, **options)))
 
-    def rate(self, load):
+    def rate(self, _, load):
         return self.generate(subject="floor", **load)["steady"]
 
 
@@ -86,12 +115,27 @@ class JetStream(Product):
     def start(self, nodes, wrapper):
         self.cluster = self.enter_context(start_servers(self.name, nodes, self.directory, wrapper=wrapper))
 
-    def rate(self, load):
-        if "workers" in load:
-            return self.job_rate(load)
+    def rate(self, kind, load):
+        return {"messages": self.message_rate, "jobs": self.job_rate, "keys": self.key_rate}[kind](load)
+
+    def message_rate(self, load):
         prefix, names = self.cluster.add_streams(load.get("topics", 1), "keys" in load)
         sample = self.generate(port=self.cluster.leader_port(names[0]), subject=prefix, **load)
         self.cluster.delete_streams(names)
+        return sample["steady"]
+
+    def key_rate(self, load):
+        bucket = f"b{next(self.cluster.numbers)}"
+        name, subject = f"KV_{bucket}", f"$KV.{bucket}"
+        stream = BUCKET | {"name": name, "subjects": [f"{subject}.>"], "num_replicas": len(self.cluster.nodes)}
+        self.cluster.insist([(f"$JS.API.STREAM.CREATE.{name}", stream)])
+        retry(lambda: self.cluster.insist([(f"{subject}.first", "first")]))
+        port = self.cluster.leader_port(name)
+        self.fill(load, port=port, subject=subject)
+        if load.get("get"):
+            subject = f"$JS.API.DIRECT.GET.{name}.{subject}"
+        sample = self.generate(port=port, subject=subject, **load)
+        self.cluster.delete_streams([name])
         return sample["steady"]
 
     def job_rate(self, load):
@@ -116,6 +160,22 @@ class JetStream(Product):
         [info] = self.cluster.ask([("$JS.API.CONSUMER.INFO.jobs.workers", None)])
         if count := info["num_pending"] + info["num_ack_pending"]:
             raise Failure(f"{count} jobs were not finished")
+
+
+class Redis(Product):
+    """One server that syncs its log before it replies, and takes no snapshots."""
+
+    def start(self, _, wrapper):
+        self.port, options = free_port(), self.make_folder()
+        command = [find_redis(), "--bind", "127.0.0.1", "--port", self.port, "--save", ""]
+        command += ["--appendonly", "yes", "--appendfsync", "always"]
+        await_port(self.launch(Node("redis", command, {"port": self.port}, wrapper=wrapper, **options)))
+
+    def rate(self, kind, load):
+        place = {"redis": 1, "subject": secrets.token_hex(3)}
+        if kind == "keys":
+            self.fill(load, **place)
+        return self.generate(**place, **load)["steady"]
 
 
 class RabbitMQ(Product):
@@ -170,5 +230,5 @@ class RabbitMQ(Product):
         settings |= {f"cluster_formation.classic_config.nodes.{index}": name for index, name in enumerate(names, 1)}
         return "".join(f"{key} = {value}\n" for key, value in settings.items())
 
-    def rate(self, load):
+    def rate(self, _, load):
         return self.generate(amqp=1, subject=secrets.token_hex(3), **load)["steady"]

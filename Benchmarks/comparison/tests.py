@@ -1,12 +1,13 @@
 """Unit tests of the verdicts and the pages. They start no server."""
 
+import json
 import shutil
 import tempfile
 import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
-from comparison import instructions, pages
+from comparison import chart, instructions, pages
 from wibertests.rig.paths import ROOT
 
 
@@ -29,8 +30,24 @@ class InstructionTests(unittest.TestCase):
 
 
 class PageTests(unittest.TestCase):
+    def test_redis_has_a_column_only_for_one_node_and_can_win(self):
+        cells = {"lone/1/wiber": [1], "get/1/wiber": [2], "get/1/redis": [3], "get/3/wiber": [4]}
+        results = {"machine": "a test", "versions": [], "seconds": 1, "rounds": 1, "cells": cells}
+        _, one, three = pages.tables(results).split("\n\n")
+        self.assertIn("| 1 publisher | **1** |  |  |\n| Keys, 64 readers | 2 | **3** |  |", one)
+        self.assertNotIn("Redis", three)
+        labels = list(ElementTree.fromstring(chart.draw(results)).itertext())
+        self.assertEqual((labels.count("Redis, syncing"), labels.count("one node only")), (1, 1))
+
+    def test_the_pages_show_the_saved_results(self):
+        results = json.loads((ROOT / "Benchmarks/results.json").read_text())
+        self.assertIn(pages.tables(results), (ROOT / "docs/benchmarks.md").read_text())
+        self.assertIn(pages.summary(results), (ROOT / "README.md").read_text())
+        self.assertEqual(chart.draw(results), (ROOT / "docs/images/benchmarks.svg").read_text())
+
     def test_every_page_shows_a_loss_a_failure_and_a_missing_cell(self):
         cells = {"lone/3/wiber": [10, 90, 20], "lone/3/rabbitmq": [99, "failed", 99], "lone/3/nats-sync": [30] * 3}
+        cells["few/3/nats"] = [40] * 3
         root, names = Path(self.enterContext(tempfile.TemporaryDirectory())), ["README.md", "docs/benchmarks.md"]
         for folder in "docs/images", "Benchmarks":
             (root / folder).mkdir(parents=True)

@@ -55,6 +55,7 @@ extension EndToEnd {
 
         private static let others = [
             ("overview --nodes 1 --products wiber nats-sync floor --loads topics jobs", "% |"),
+            ("overview --nodes 1 --products wiber redis --loads jobs put get", "Redis, syncing"),
             ("fairness --nodes 1 --rounds 1", "all flood"),
             ("jobs --rounds 1", "until a new job runs"),
             ("threads --rounds 1", "Longest turn"),
@@ -65,7 +66,7 @@ extension EndToEnd {
             ("recovery --column full --part topics --part sessions", "gets its own message"),
         ]
 
-        @Test(arguments: Settings.isSoak ? others : Array(others.prefix(1)))
+        @Test(arguments: Settings.isSoak ? others : Array(others.prefix(2)))
         func `the other benchmarks print their tables`(line: String, expected: String) throws {
             let files = FileManager.default
             let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")

@@ -83,6 +83,7 @@ void connection_receive(struct connection *c) {
         progress.received_at = now();
         c->received += count;
         if (options.amqp) amqp_parse_input(c);
+        else if (options.redis) redis_parse_input(c);
         else parse_input(c);
     } while (c->tls && SSL_has_pending(c->tls));
 }

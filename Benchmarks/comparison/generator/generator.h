@@ -8,7 +8,7 @@
 struct options {
     const char *subject, *stream, *consumer, *user, *password;
     long port, tls, topics, keys, size, ids, connections, window, messages, workers, span, lenient, flow;
-    long run, shuffle, backlog, entities, first, expects, fail, pull, amqp;
+    long run, shuffle, backlog, entities, first, expects, fail, pull, amqp, redis, get;
     double seconds, rate, warm_up;
 };
 
@@ -71,6 +71,8 @@ long number_before(const char *end);
 
 // Each payload starts with the number of its message, if there are workers.
 enum { NUMBER_DIGITS = 10 };
+// A prime, so that consecutive messages have distant keys and every key gets its turn.
+enum { KEY_STRIDE = 104729 };
 
 struct connection *publisher_open(int id);
 // Stops waiting for the acknowledgements that are still missing.
@@ -88,6 +90,10 @@ struct connection *worker_open(int id);
 struct connection *amqp_open(int id);
 void amqp_parse_input(struct connection *);
 void amqp_delete_queue(struct connection *);
+
+// Opens a publisher or, after `options.connections` of those, a worker. The first one creates the queue.
+struct connection *redis_open(int id);
+void redis_parse_input(struct connection *);
 
 void figures_prepare(void);
 // Records the acknowledgement that `progress.stored` has just counted.

@@ -33,6 +33,10 @@
 //     lenient=1          Count duplicates and refused or unanswered publishes instead of failing.
 //     amqp=1             Use a new quorum queue of RabbitMQ for each topic. Each publisher keeps to one
 //                        queue, and each worker takes one message at a time. There are no keys.
+//     redis=1            Use Redis. With workers, SUBJECT is a new stream, from which each worker takes one job
+//                        at a time. Otherwise the publishers set the keys.
+//     get=1              Read the keys, which must have values of `size` bytes. Except for Redis, SUBJECT
+//                        starts with that of a direct get.
 //     tls=1              Use TLS.
 //     user, password     Log in.
 #include <err.h>
@@ -76,6 +80,7 @@ static void parse_option(char *value) {
     OPTION(workers, atol) OPTION(span, atol) OPTION(lenient, atol) OPTION(flow, atol)
     OPTION(run, atol) OPTION(shuffle, atol) OPTION(backlog, atol) OPTION(consumer, strdup) OPTION(fail, atol)
     OPTION(entities, atol) OPTION(first, atol) OPTION(expects, atol) OPTION(pull, atol) OPTION(amqp, atol)
+    OPTION(redis, atol) OPTION(get, atol)
     OPTION(seconds, atof) OPTION(rate, atof) OPTION(warm_up, atof)
     errx(2, "there is no option '%s'", name);
 }
@@ -83,7 +88,12 @@ static void parse_option(char *value) {
 static void check_options(void) {
     if (!options.port || !options.subject) errx(2, "needs port= and subject=");
     if (options.amqp && options.topics > options.connections) errx(2, "amqp=1 needs a connection for each topic");
-    if (options.workers && !options.amqp && (!options.stream || options.topics > 1 || options.size < NUMBER_DIGITS))
+    if (options.redis && (options.window * options.topics > 1 || !(options.workers || options.keys)))
+        errx(2, "redis=1 needs one topic, a window of 1, and workers or keys");
+    if (options.get && (!options.keys || options.ids || options.workers || options.lenient))
+        errx(2, "get=1 needs keys, and no ids, workers or lenient");
+    bool is_nats = !options.amqp && !options.redis;
+    if (options.workers && is_nats && (!options.stream || options.topics > 1 || options.size < NUMBER_DIGITS))
         errx(2, "workers need stream=, one topic and a size of at least %d", NUMBER_DIGITS);
     if (options.lenient && options.connections * options.topics > 1)
         errx(2, "lenient=1 needs one connection and one topic");
@@ -140,8 +150,9 @@ int main(int argc, char **argv) {
     struct connection **connections = allocate(count, sizeof *connections);
     struct connection *(*sender_open)(int) = options.flow ? batch_open : publisher_open;
     if (options.entities) sender_open = events_open;
+    struct connection *(*other_open)(int) = options.amqp ? amqp_open : options.redis ? redis_open : NULL;
     for (int id = 0; id < count; id++)
-        connections[id] = options.amqp ? amqp_open(id) : id < options.connections ? sender_open(id) : worker_open(id);
+        connections[id] = other_open ? other_open(id) : id < options.connections ? sender_open(id) : worker_open(id);
     if (options.warm_up) run(connections, count, options.warm_up);
     progress.warmed = progress.sent;
     run(connections, count, options.seconds);
@@ -149,7 +160,7 @@ int main(int argc, char **argv) {
     if (options.flow) batch_verify(connections[0]);
     if (options.amqp) {
         for (int id = 0; id < options.topics; id++) amqp_delete_queue(connections[id]);
-    } else if (options.warm_up) {
+    } else if (options.warm_up && !options.redis) {
         for (int id = options.connections; id < count; id++) connection_flush(connections[id]);
     }
 }

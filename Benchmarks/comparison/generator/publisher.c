@@ -1,4 +1,4 @@
-// A connection that publishes, and checks every acknowledgement.
+// A connection that publishes or reads keys, and checks every reply.
 #include <err.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,8 +7,6 @@
 #include "generator.h"
 
 enum { BUFFER_SIZE = 256 << 10, TOPIC_DIGITS = 3 };
-// A prime, so that consecutive messages have distant keys and every key gets its turn.
-enum { KEY_STRIDE = 104729 };
 
 // The offsets of the digits that differ between two publishes. An absent field has the offset 0.
 struct fields {
@@ -76,7 +74,10 @@ static void consume(struct connection *c, struct message reply) {
     // The sequence is the last field, except for the ID that a job queue adds.
     const char *end = reply.body + reply.length - 1;
     if (names_stream && end[-1] == '"') end = memmem(reply.body, reply.length, ",\"job_id\"", 9);
-    if (names_stream && end && number_before(end) > 0) {
+    // The first line of a failed direct get has a status.
+    bool has_value = reply.length > options.size && !strncmp(reply.body, "NATS/1.0\r\n", 10);
+    if (options.get && !has_value) errx(1, "a key was not read: %.*s", (int)reply.length, reply.body);
+    if (options.get || (names_stream && end && number_before(end) > 0)) {
         progress.stored++;
         figures_note_stored();
         if (!figures_time_acknowledgements()) return;
@@ -88,6 +89,8 @@ static void consume(struct connection *c, struct message reply) {
         progress.duplicates++;
     }
 }
+
+static long payload_size(void) { return options.get ? 0 : options.size; }
 
 // Writes a publish up to its payload, and returns the number of bytes.
 static int write_head(char *head, struct fields *at, int id) {
@@ -113,7 +116,7 @@ static int write_head(char *head, struct fields *at, int id) {
         at->trace = used - NUMBER_DIGITS;
         used += sprintf(head + used, "%s", last);
     } else {
-        used += sprintf(head + used, "%ld\r\n", options.size);
+        used += sprintf(head + used, "%ld\r\n", payload_size());
     }
     if (options.workers) at->payload = used;
     return used;
@@ -123,15 +126,15 @@ struct connection *publisher_open(int id) {
     struct publisher *p = allocate(1, sizeof *p);
     char head[512];
     int used = write_head(head, &p->fields, id);
-    p->length = used + options.size + 2;
+    p->length = used + payload_size() + 2;
     p->capacity = BUFFER_SIZE / p->length + 1;
     if (p->capacity > options.window) p->capacity = options.window;
     p->buffer = allocate(p->capacity, p->length);
     for (long index = 0; index < p->capacity; index++) {
         char *payload = mempcpy(p->buffer + index * p->length, head, used);
         // Random bytes, so that no server gains from compression.
-        for (long byte = 0; byte < options.size; byte++) payload[byte] = random();
-        memcpy(payload + options.size, "\r\n", 2);
+        for (long byte = 0; byte < payload_size(); byte++) payload[byte] = random();
+        memcpy(payload + payload_size(), "\r\n", 2);
     }
     p->connection.produce = produce;
     p->connection.consume = consume;

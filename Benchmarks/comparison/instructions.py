@@ -5,14 +5,17 @@ on the compiler, the build and the kind of processor. Set WIBER_BINARY to measur
 """
 
 import argparse
+import http.client
 import itertools
 import json
+import re
 import select
 import socket
 import sys
 from collections import namedtuple
 from pathlib import Path
 
+from comparison import sqs
 from comparison.lockstep import TIMEOUT, Lockstep
 from comparison.report import table
 from comparison.servers import Failure, Requester, run, run_main
@@ -24,16 +27,216 @@ RISE_PERCENT_MAX = 10
 STEPS_MAX = 100
 STEP_MICROSECONDS = 500
 
-# In each round, every connection publishes `window` messages, and every worker finishes one job.
-Load = namedtuple("Load", "rounds nodes connections window topics size workers", defaults=[1, 1, 1, 1, 256, 0])
+
+class Clients:
+    """The connections of one load. `run_round` handles `window` messages or jobs for each of `connections`."""
+
+    app_settings = None
+
+    def __init__(self, cluster, load):
+        self.cluster, self.load, self.numbers = cluster, load, itertools.count()
+
+    def step(self):
+        self.cluster.clock.advance(STEP_MICROSECONDS)
+        self.cluster.step()
+
+    def await_replies(self, sockets):
+        for _ in range(STEPS_MAX):
+            self.step()
+            if len(select.select(sockets, [], [], 0)[0]) == len(sockets):
+                return
+        raise Failure(f"a request had no reply after {STEPS_MAX} steps")
+
+    def run(self, rounds):
+        for _ in range(rounds):
+            self.run_round()
+
+
+class Publishers(Clients):
+    """NATS clients that publish to topics."""
+
+    def __init__(self, cluster, load):
+        super().__init__(cluster, load)
+        self.prefix = self.create()
+        self.publishers = self.connect()
+
+    def create(self):
+        return self.cluster.testbed.add_streams(self.load.topics, has_keys=True)[0]
+
+    def connect(self):
+        port = self.cluster.testbed.port
+        return [self.cluster.enter_context(Requester(port, TIMEOUT)) for _ in range(self.load.connections)]
+
+    def await_all(self, connections):
+        self.await_replies([connection.socket for connection in connections])
+
+    def cork(self, is_corked):
+        """Joins small writes, of which TCP would hold back a varying number until the node reads."""
+        for publisher in self.publishers:
+            publisher.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, is_corked)
+
+    def publish(self):
+        """Returns the acknowledgements."""
+        self.cork(True)
+        senders = self.publishers * self.load.window
+        for publisher, number in zip(senders, self.numbers):
+            subject = f"{self.prefix}.{number % self.load.topics:03}.{number % 100:02}"
+            headers = {"Nats-Msg-Id": f"{number:036}", "traceparent": f"00-{number:032}-{number:016}-01"}
+            publisher.publish(subject, "x" * self.load.size, publisher.inbox, headers)
+        self.cork(False)
+        self.await_all(self.publishers)
+        return [publisher.reply() for publisher in senders]
+
+    def run_round(self):
+        self.publish()
+
+
+class Jobs(Publishers):
+    """Publishers of jobs, and as many workers that pull stored jobs and wait for no confirmation."""
+
+    def __init__(self, cluster, load):
+        super().__init__(cluster, load)
+        self.workers = self.connect()
+
+    def create(self):
+        run(BINARY, "queue", "add", "jobs", "--server", self.cluster.nodes[0].url, timeout=TIMEOUT)
+        return "jobs"
+
+    def pull(self):
+        for worker in self.workers:
+            worker.publish("$JS.API.CONSUMER.MSG.NEXT.jobs.workers", {"batch": 1, "expires": 10**9}, worker.inbox)
+
+    def take_jobs(self):
+        """Yields each worker with the subject for its answer."""
+        self.await_all(self.workers)
+        for worker in self.workers:
+            job = worker.next()
+            if not isinstance(job, Message) or not job.reply:
+                raise Failure(f"a pull got no job: {job}")
+            yield worker, job.reply
+
+    def run_round(self):
+        self.publish()
+        self.pull()
+        for worker, subject in self.take_jobs():
+            # The node reads this with the publishes of the next round.
+            worker.publish(subject)
+
+
+class JobLives(Jobs):
+    """Each job goes to a waiting worker, whose result is confirmed, and which its publisher then reads."""
+
+    def run_round(self):
+        self.pull()
+        self.step()
+        acknowledgements = self.publish()
+        for worker, subject in self.take_jobs():
+            worker.publish(subject, '+ACK {"result":"sent"}', worker.inbox)
+        self.expect_replies(self.workers, "outcome", "applied")
+        for publisher, acknowledgement in zip(self.publishers, acknowledgements):
+            publisher.publish("$JS.API.JOB.INFO.jobs", {"id": acknowledgement["job_id"]}, publisher.inbox)
+        self.expect_replies(self.publishers, "result", "sent")
+
+    def expect_replies(self, connections, field, value):
+        self.await_all(connections)
+        for connection in connections:
+            if (reply := connection.reply()).get(field) != value:
+                raise Failure(f"a reply should have the {field} '{value}', but is {reply}")
+
+
+class HTTPClients(Clients):
+    """Clients of the application port, which log in with each request."""
+
+    app_settings = sqs.SETTINGS
+
+    def __init__(self, cluster, load):
+        super().__init__(cluster, load)
+        address = ("127.0.0.1", cluster.nodes[0].app)
+        self.sockets = [
+            cluster.enter_context(socket.create_connection(address, TIMEOUT)) for _ in range(load.connections)
+        ]
+        self.create()
+
+    @staticmethod
+    def receive(connection):
+        """Returns the headers and the body of a response, which must be a success."""
+        response = http.client.HTTPResponse(connection)
+        response.begin()
+        text = "".join(f"{name}: {value}\r\n" for name, value in response.getheaders()).encode() + response.read()
+        if response.status >= 300 or b'"SenderFault"' in text:
+            raise Failure(f"a request has failed with {response.status}: {text.decode()}")
+        return text
+
+    def exchange(self, requests):
+        """Sends one request on each connection, and returns the responses."""
+        for connection, request in zip(self.sockets, requests, strict=True):
+            connection.sendall(request)
+        self.await_replies(self.sockets)
+        return list(map(self.receive, self.sockets))
+
+
+class HTTPPublishers(HTTPClients):
+    def create(self):
+        self.prefix, _ = self.cluster.testbed.add_streams(1)
+
+    def run_round(self):
+        path, body = f"/v1/publish/{self.prefix}.000", b"x" * self.load.size
+        ids = itertools.islice(self.numbers, len(self.sockets))
+        self.exchange(sqs.encoded(path, sqs.HEADERS | {"idempotency-key": f"{n:036}"}, body) for n in ids)
+
+
+class HTTPKeys(HTTPClients):
+    """Each client overwrites a key, and reads it."""
+
+    def create(self):
+        run(BINARY, "kv", "add", "keys", "--server", self.cluster.nodes[0].url, timeout=TIMEOUT)
+
+    def run_round(self):
+        paths = [f"/v1/buckets/keys/keys/k{index:03}" for index in range(len(self.sockets))]
+        self.exchange(sqs.encoded(path, sqs.HEADERS, b"x" * self.load.size, "PUT") for path in paths)
+        self.exchange(sqs.encoded(path, sqs.HEADERS, method="GET") for path in paths)
+
+
+class SQSJobs(HTTPClients):
+    """Each client sends, receives and deletes `window` jobs at a time, with the requests of `./dev bench sqs`."""
+
+    def create(self):
+        self.api = sqs.SQSAPI("jobs", self.load.window, self.cluster.clock.now)
+        self.sockets[0].sendall(self.api.request("CreateQueue", {"QueueName": "jobs"}))
+        self.receive(self.sockets[0])
+
+    def run_round(self):
+        self.exchange(request for _ in self.sockets for request in self.api.send())
+        responses = self.exchange(request for _ in self.sockets for request in self.api.receive())
+        receipts = [[receipt.decode() for receipt in re.findall(self.api.receipt, text)] for text in responses]
+        if any(len(own) != self.load.window for own in receipts):
+            raise Failure(f"each request should get {self.load.window} jobs: {list(map(len, receipts))}")
+        self.exchange(request for own in receipts for request in self.api.delete(own))
+
+
+class HTTPJobs(SQSJobs):
+    """The same queue and steps, with the application port's own requests."""
+
+    def create(self):
+        super().create()
+        self.api = sqs.OwnAPI("jobs", 1)
+
+
+Load = namedtuple("Load", "clients rounds nodes connections window topics size", defaults=[1, 1, 1, 1, 256])
 LOADS = {
-    "lone": Load(200),
-    "many": Load(10, connections=200, size=1_024),
-    "topics": Load(10, connections=200, topics=100),
-    "topics-replicated": Load(6, nodes=3, connections=200, topics=100),
+    "lone": Load(Publishers, 200),
+    "many": Load(Publishers, 10, connections=200, size=1_024),
+    "topics": Load(Publishers, 10, connections=200, topics=100),
+    "topics-replicated": Load(Publishers, 6, nodes=3, connections=200, topics=100),
     # A round has to fit into the socket buffer of a suspended node.
-    "pipeline": Load(40, window=100),
-    "jobs": Load(16, connections=50, workers=50),
+    "pipeline": Load(Publishers, 40, window=100),
+    "jobs": Load(Jobs, 16, connections=50),
+    "job-life": Load(JobLives, 16, connections=32),
+    "http": Load(HTTPPublishers, 16, connections=64),
+    "http-keys": Load(HTTPKeys, 12, connections=64),
+    "http-jobs": Load(HTTPJobs, 16, connections=32),
+    "sqs": Load(SQSJobs, 16, connections=32),
+    "sqs-batch": Load(SQSJobs, 8, connections=8, window=10),
 }
 
 
@@ -46,73 +249,13 @@ def parse_options():
     return parser.parse_args()
 
 
-class Clients:
-    """The publishers and the workers of one load."""
-
-    def __init__(self, cluster, load):
-        self.cluster, self.load, self.numbers = cluster, load, itertools.count()
-        testbed = cluster.testbed
-        if load.workers:
-            self.prefix = "jobs"
-            run(BINARY, "queue", "add", "jobs", "--server", cluster.nodes[0].url, timeout=TIMEOUT)
-        else:
-            self.prefix, _ = testbed.add_streams(load.topics, has_keys=True)
-        self.publishers, self.workers = (
-            [cluster.enter_context(Requester(testbed.port, TIMEOUT)) for _ in range(count)]
-            for count in (load.connections, load.workers)
-        )
-
-    def await_replies(self, connections):
-        sockets = [connection.socket for connection in connections]
-        for _ in range(STEPS_MAX):
-            self.cluster.clock.advance(STEP_MICROSECONDS)
-            self.cluster.step()
-            if len(select.select(sockets, [], [], 0)[0]) == len(sockets):
-                return
-        raise Failure(f"a request had no reply after {STEPS_MAX} steps")
-
-    def cork(self, is_corked):
-        """Joins small writes, of which TCP would hold back a varying number until the node reads."""
-        for publisher in self.publishers:
-            publisher.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, is_corked)
-
-    def publish(self):
-        self.cork(True)
-        senders = self.publishers * self.load.window
-        for publisher, number in zip(senders, self.numbers):
-            subject = f"{self.prefix}.{number % self.load.topics:03}.{number % 100:02}"
-            headers = {"Nats-Msg-Id": f"{number:036}", "traceparent": f"00-{number:032}-{number:016}-01"}
-            publisher.publish(subject, "x" * self.load.size, publisher.inbox, headers)
-        self.cork(False)
-        self.await_replies(self.publishers)
-        for publisher in senders:
-            publisher.reply()
-
-    def work(self):
-        for worker in self.workers:
-            worker.publish("$JS.API.CONSUMER.MSG.NEXT.jobs.workers", {"batch": 1, "expires": 10**9}, worker.inbox)
-        self.await_replies(self.workers)
-        for worker in self.workers:
-            job = worker.next()
-            if not isinstance(job, Message) or not job.reply:
-                raise Failure(f"a pull got no job: {job}")
-            # The node reads this with the publishes of the next round.
-            worker.publish(job.reply)
-
-    def run(self, rounds):
-        for _ in range(rounds):
-            self.publish()
-            if self.workers:
-                self.work()
-
-
 def measure(name, directory):
     """Returns the instructions of all nodes for each message or job."""
     load = LOADS[name]
     with Lockstep() as cluster:
-        cluster.start(load.nodes, directory)
+        cluster.start(load.nodes, directory, load.clients.app_settings)
         with cluster.running():
-            clients = Clients(cluster, load)
+            clients = load.clients(cluster, load)
         clients.run(3)
         total = cluster.count(lambda: clients.run(load.rounds), directory / f"callgrind.{name}")
     count = round(total / (load.rounds * load.connections * load.window))

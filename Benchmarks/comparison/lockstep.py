@@ -31,6 +31,10 @@ class Clock:
         self.times[0], self.times[1] = (int(now + 86_400) * 10**9 for now in (time.time(), time.monotonic()))
         self.microseconds = 0
 
+    def now(self):
+        """The nodes' time of day, in seconds since 1970."""
+        return self.times[0] / 10**9
+
     def advance(self, microseconds):
         self.microseconds += microseconds
         for index in 0, 1:
@@ -56,7 +60,8 @@ def await_idle(node):
 class Lockstep(contextlib.ExitStack):
     """A cluster of Wiber. Its nodes run only within `running` and `step`."""
 
-    def start(self, nodes, directory):
+    def start(self, nodes, directory, app_settings=None):
+        """With `app_settings`, which are YAML, each node also has an application port."""
         options = new_folder("wiber", directory)
         self.folder = options["folder"]
         self.file = self.enter_context((self.folder / "clock").open("w+b"))
@@ -64,7 +69,8 @@ class Lockstep(contextlib.ExitStack):
         wrapper = preloading("stepped_clock", directory) + ["CLOCK_FILE=clock", "SWIFT_DETERMINISTIC_HASHING=1"]
         wrapper += ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=profile.%p"]
         # The default number of I/O threads and the default budgets depend on the machine.
-        self.nodes = Cluster("io_threads: 0\nmemory: 4GiB\n", nodes, wrapper=wrapper, **options).nodes
+        settings, keys = "io_threads: 0\nmemory: 4GiB\n" + (app_settings or ""), ["app_port"] if app_settings else []
+        self.nodes = Cluster(settings, nodes, keys=keys, wrapper=wrapper, **options).nodes
         self.testbed = self.enter_context(SlowTestbed(self.nodes))
         for node in self.nodes:
             node.freeze()

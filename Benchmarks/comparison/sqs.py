@@ -8,6 +8,7 @@ import argparse
 import itertools
 import re
 import statistics
+import time
 import uuid
 from pathlib import Path
 
@@ -29,6 +30,7 @@ authorization:
     - {{ user: http, token: {TOKEN}, role: admin }}
     - {{ user: sqs, access_key: {{ id: {KEY.id}, secret: {KEY.secret} }} }}
 """
+HEADERS = {"host": "127.0.0.1", "authorization": f"Bearer {TOKEN}"}
 STEPS = ("send", "receive", "delete", "all three")
 
 
@@ -45,9 +47,9 @@ def parse_options():
     return options
 
 
-def encoded(path, headers, body=b""):
+def encoded(path, headers, body=b"", method="POST"):
     fields = "".join(f"{name}: {value}\r\n" for name, value in (headers | {"content-length": len(body)}).items())
-    return f"POST {path} HTTP/1.1\r\n{fields}\r\n".encode() + body
+    return f"{method} {path} HTTP/1.1\r\n{fields}\r\n".encode() + body
 
 
 class OwnAPI:
@@ -57,21 +59,20 @@ class OwnAPI:
 
     def __init__(self, queue, batch):
         self.queue, self.batch = queue, batch
-        self.headers = {"host": "127.0.0.1", "authorization": f"Bearer {TOKEN}"}
 
     def send(self):
         for _ in range(self.batch):
             yield encoded(
-                f"/v1/publish/{self.queue}.~", self.headers | {"idempotency-key": uuid.uuid4()}, BODY.encode()
+                f"/v1/publish/{self.queue}.~", HEADERS | {"idempotency-key": uuid.uuid4()}, BODY.encode()
             )
 
     def receive(self):
         route = "next?" if self.batch == 1 else f"pull?max={self.batch}&"
-        yield encoded(f"/v1/topics/{self.queue}/consumers/workers/{route}wait=0&id={uuid.uuid4()}", self.headers)
+        yield encoded(f"/v1/topics/{self.queue}/consumers/workers/{route}wait=0&id={uuid.uuid4()}", HEADERS)
 
     def delete(self, receipts):
         for receipt in receipts:
-            yield encoded(f"/v1/receipts/{receipt}/ack", self.headers)
+            yield encoded(f"/v1/receipts/{receipt}/ack", HEADERS)
 
 
 class SQSAPI:
@@ -79,13 +80,13 @@ class SQSAPI:
 
     receipt = rb'"ReceiptHandle": ?"([^"]+)'
 
-    def __init__(self, queue, batch):
-        self.url, self.batch = f"http://127.0.0.1/123456789012/{queue}", batch
+    def __init__(self, queue, batch, now=time.time):
+        self.url, self.batch, self.now = f"http://127.0.0.1/123456789012/{queue}", batch, now
 
     def request(self, operation, fields):
         headers, body = json_request(operation, {"QueueUrl": self.url} | fields)
         headers |= {"host": "127.0.0.1", "amz-sdk-invocation-id": uuid.uuid4()}
-        return encoded("/", sign(KEY, headers, body), body)
+        return encoded("/", sign(KEY, headers, body, when=self.now()), body)
 
     def one_or_batch(self, operation, entries):
         if self.batch == 1:

@@ -25,6 +25,9 @@ class InstructionTests(unittest.TestCase):
     def test_a_load_without_a_baseline_fails(self):
         self.assertEqual(self.problems(new=1), ["The load 'new' has no baseline."])
 
+    def test_the_baseline_has_every_load(self):
+        self.assertEqual(json.loads(instructions.BASELINE.read_text()).keys(), instructions.LOADS.keys())
+
     def test_an_empty_profile_fails(self):
         self.assertEqual(self.problems(lone=0), ["Callgrind counted nothing for 'lone'."])
 

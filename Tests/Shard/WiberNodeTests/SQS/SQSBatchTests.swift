@@ -193,6 +193,7 @@ struct SQSBatchTests {
         let (worker, payload) = (Worker(site.harness, on: 0), AnswerRun(entries).payload)
         let line = "PUB $JS.ACK.\(receipts[0]) \(worker.inbox) \(payload.count)\r\n"
         site.harness.send(worker.client, Array(line.utf8) + payload + "\r\n".utf8)
-        #expect(worker.waitForMessages(1) && site.sqs.counts == ["0", "2", "0"])
+        #expect(site.harness.run { worker.client.replies.last?.contains("is invalid") == true })
+        #expect(site.sqs.counts == ["0", "2", "0"])
     }
 }

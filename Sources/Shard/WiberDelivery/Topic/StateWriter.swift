@@ -84,11 +84,10 @@ final class StateWriter: Routine {
     }
 
     private func hurry() {
-        if isOfQueue {
-            context.scheduler.wakeForNextSync(self)
-        } else {
-            context.scheduler.wake(self)
-        }
+        guard isOfQueue else { return context.scheduler.wake(self) }
+        context.scheduler.wakeForNextSync(self)
+        // If this node's disk is slow, the followers commit the entry without it.
+        context.scheduler.wake(self, by: context.shard.now + Self.delay)
     }
 
     /// Calls `completion` once these consumers' present state and all deletions are committed.

@@ -71,6 +71,8 @@ package final class MessageCache {
     private var places: ExtentTable
     private var nextExpiry: Instant = .zero
     private var reads: [Read] = []
+    /// The early reads that wait for a repair, of which each run of a reader could add more.
+    private var heldReads: [Read] = []
 
     /// Called whenever a limited read no longer counts.
     package var onFreeRead: () -> Void = {}
@@ -184,6 +186,8 @@ package final class MessageCache {
         let size: Int = groups.withTopic(slot) {
             Int(clamping: $0.liveBytes / max(1, $0.liveMessages)) + ChunkHeader.rowSize
         }
+        // Large messages would evict the one for which the reader waits.
+        guard size <= Self.readAheadBytes / 4 else { return }
         var rest: ArraySlice<Sequence> = Array(sequences)[...]
         shard.work.charge(steps: rest.count)
         while let first = rest.first, mayPrefetch {
@@ -207,7 +211,7 @@ package final class MessageCache {
 
     /// Whether ``prefetch(_:_:)`` could start a read.
     package var mayPrefetch: Bool {
-        diskReadCount < Self.prefetchReadsMax
+        diskReadCount + heldReads.count < Self.prefetchReadsMax
             && reads.reduce(extents.earlyByteCount) { $0 + $1.earlyBytes } < bytesMax / 4
     }
 
@@ -263,13 +267,16 @@ package final class MessageCache {
             case .failed: finish(read, [])
             case .reissued: break
             // A repair can take long, and must not hold up the reads of other topics.
-            case .waitingForRepair: release(read)
+            case .waitingForRepair:
+                release(read)
+                if read.earlyBytes > 0 { heldReads.append(read) }
             }
         }
     }
 
     private func release(_ read: Read) {
         reads.removeAll { $0 === read }
+        heldReads.removeAll { $0 === read }
         if read.isLimited { onFreeRead() }
     }
 

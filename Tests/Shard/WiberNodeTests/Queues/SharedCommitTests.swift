@@ -169,7 +169,8 @@ struct SharedCommitTests {
             desk.harness.run(for: .milliseconds(2))
         }
         #expect(desk.worker.waitForMessages(41))
-        // The first answer has a commit of its own. Each commit has remnants and the new state.
-        #expect(desk.harness.chunks("mail", 0).count - before == 4)
+        // The first answer has a commit of its own. A state may take two entries.
+        let kinds = desk.harness.chunks("mail", 0).dropFirst(before).map(\.header.kind)
+        #expect(kinds.count { $0 == .messages } == 2 && kinds.count <= 6, "\(kinds)")
     }
 }

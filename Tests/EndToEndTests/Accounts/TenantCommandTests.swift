@@ -28,6 +28,7 @@ extension EndToEnd {
             ] {
                 let error = try tenants.failure(of: "\(line) --account blue", as: "root")
                 #expect(error.contains("cannot use --account"), "\(line)")
+                #expect(error.contains("Log in as a user of the other account"), "\(line)")
             }
             let status = try tenants.run("cluster status", as: "sys")
             #expect(["\norders ", "blue/orders", "CLOAKED/orders"].allSatisfy(status.contains))

@@ -37,8 +37,8 @@ struct ServerOptions: ParsableArguments {
         guard servers.account == nil else {
             throw ClientError.failed(
                 .badArguments,
-                "This command cannot use --account or WIBER_ACCOUNT. Remove it. To use the messages,"
-                    + " consumers or buckets of an account, log in as one of its users."
+                "This command cannot use --account or WIBER_ACCOUNT, because it acts only in its"
+                    + " user's account. Log in as a user of the other account instead."
             )
         }
         return servers

@@ -229,6 +229,7 @@ def check_access_keys():
     file_of(node).unlink()
     node.start().await_ready()
     expect((verdict(node), verdict(node, password)), (REFUSED, REFUSED))
+    HTTPClient(node.http).ok("GET /api/topics", status=401)
     until(lambda: verdict(node, "secret-of-bob", "bob") == "PONG", "the stored user's login")
 
 

@@ -76,16 +76,19 @@ class Publishers(Clients):
             publisher.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, is_corked)
 
     def publish(self):
-        """Returns the acknowledgements."""
+        """Returns the IDs of the messages."""
         self.cork(True)
         senders = self.publishers * self.load.window
-        for publisher, number in zip(senders, self.numbers):
+        numbers = list(itertools.islice(self.numbers, len(senders)))
+        for publisher, number in zip(senders, numbers):
             subject = f"{self.prefix}.{number % self.load.topics:03}.{number % 100:02}"
             headers = {"Nats-Msg-Id": f"{number:036}", "traceparent": f"00-{number:032}-{number:016}-01"}
             publisher.publish(subject, "x" * self.load.size, publisher.inbox, headers)
         self.cork(False)
         self.await_all(self.publishers)
-        return [publisher.reply() for publisher in senders]
+        for publisher in senders:
+            publisher.reply()
+        return [f"{number:036}" for number in numbers]
 
     def run_round(self):
         self.publish()
@@ -129,12 +132,12 @@ class JobLives(Jobs):
     def run_round(self):
         self.pull()
         self.step()
-        acknowledgements = self.publish()
+        ids = self.publish()
         for worker, subject in self.take_jobs():
             worker.publish(subject, '+ACK {"result":"sent"}', worker.inbox)
         self.expect_replies(self.workers, "outcome", "applied")
-        for publisher, acknowledgement in zip(self.publishers, acknowledgements):
-            publisher.publish("$JS.API.JOB.INFO.jobs", {"id": acknowledgement["job_id"]}, publisher.inbox)
+        for publisher, job in zip(self.publishers, ids):
+            publisher.publish("$JS.API.JOB.INFO.jobs", {"id": job}, publisher.inbox)
         self.expect_replies(self.publishers, "result", "sent")
 
     def expect_replies(self, connections, field, value):

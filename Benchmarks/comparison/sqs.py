@@ -62,9 +62,7 @@ class OwnAPI:
 
     def send(self):
         for _ in range(self.batch):
-            yield encoded(
-                f"/v1/publish/{self.queue}.~", HEADERS | {"idempotency-key": uuid.uuid4()}, BODY.encode()
-            )
+            yield encoded(f"/v1/publish/{self.queue}.~", HEADERS | {"idempotency-key": uuid.uuid4()}, BODY.encode())
 
     def receive(self):
         route = "next?" if self.batch == 1 else f"pull?max={self.batch}&"

@@ -24,7 +24,8 @@ struct PublishOutcomes {
     /// Refuses the next publish unless the one `distance` places before it is in the log.
     @inline(__always)
     func requireSuccess(before distance: UInt8) throws(PublishRefusal) {
-        guard distance > 0, !Mutant.sqsPredecessorIgnored.isOn else { return }
+        guard distance > 0 else { return }
+        if Mutant.sqsPredecessorIgnored.isOn { return }
         var rest: Int = Int(distance)
         let predecessor: ForwardRun? = runs.last { run in
             rest -= Int(run.count)

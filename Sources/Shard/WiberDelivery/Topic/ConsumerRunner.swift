@@ -288,7 +288,8 @@ package final class ConsumerRunner: Routine {
         case .congested:
             scheduler.waitUntilWritable(self)
             scheduler.wake(self, by: context.shard.now + congestionPause)
-        case .reading: context.cache.prefetch(topic.slot) { dispatcher.upcomingMatches(most: $0) }
+        case .reading:
+            context.cache.prefetch(topic.slot) { UpcomingMatches.of(dispatcher, most: $0) }
         case .notStarted, .noClient, .scanning, .ackPendingFull, .stalled, .throttled: break
         }
         if dispatcher.readsAhead { topic.waitForMessages(self) }

@@ -13,10 +13,9 @@ package final class TopicFinder {
 
     /// Returns the slot of an account's topic, as far as this node knows it.
     package func slot(named name: UnsafeRawBufferPointer, in account: AccountName) -> GroupSlot? {
-        if let last, last.version == groups.topicsVersion, last.name.name.utf8.isEqual(to: name),
-            last.name.account == account || Mutant.lookupIgnoresAccount.isOn
-        {
-            return last.slot
+        if let last, last.version == groups.topicsVersion, last.name.name.utf8.isEqual(to: name) {
+            if Mutant.lookupIgnoresAccount.isOn { return last.slot }
+            if last.name.account == account { return last.slot }
         }
         let key = TopicName(bytes: name, in: account)
         guard let slot = groups.slotOfName[key] else { return nil }

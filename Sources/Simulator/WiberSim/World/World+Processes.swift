@@ -23,13 +23,9 @@ extension World {
         machine.hasLostFile = false
         let disk = machine.disk
         machine.levelKnown = max(machine.levelKnown, machine.levels.max)
-        var identity = LogIdentity(
-            nodeID: settings.configuration(of: machine).nodeID,
-            nodeName: machine.name,
-            newStoreID: UniqueID(high: random.next(), low: random.next() | 1),
-            bootID: machine.bootID
-        )
-        identity.levels = machine.levels
+        let storeID: UniqueID = UniqueID(high: random.next(), low: random.next() | 1)
+        let nodeID: NodeID = settings.configuration(of: machine).nodeID
+        let identity: LogIdentity = LogIdentity(of: machine, nodeID, newStoreID: storeID)
         do throws(LogError) {
             let (store, recovery) = try LogStore.open(
                 disk,
@@ -244,5 +240,18 @@ extension World {
         let high = CRC32C.checksum(bytes, from: 0x5bd1_e995)
         var mixer = RandomSource(seed: UInt64(high) << 32 | UInt64(low))
         return Digest128(high: mixer.next(), low: mixer.next())
+    }
+}
+
+extension LogIdentity {
+    /// The identity with which a machine's process opens its log.
+    fileprivate init(of machine: Machine, _ id: NodeID, newStoreID: UniqueID) {
+        self.init(
+            nodeID: id,
+            nodeName: machine.name,
+            newStoreID: newStoreID,
+            bootID: machine.bootID
+        )
+        levels = machine.levels
     }
 }

@@ -23,9 +23,12 @@ public struct MessagePlace: Sendable {
     public func read(with reader: Reader) -> [UInt8]? {
         // The bytes before the body make space for the row, which saves a copy.
         let (size, count): (Int, Int) = (ChunkHeader.rowSize, ChunkHeader.rowSize + length)
-        guard var bytes = reader(path, offset - size, count), bytes.count == count,
-            CRC32C.checksum(bytes, in: size..<count) == checksum || Mutant.payloadNotVerified.isOn
-        else { return nil }
+        guard var bytes = reader(path, offset - size, count), bytes.count == count else {
+            return nil
+        }
+        var isIntact: Bool = CRC32C.checksum(bytes, in: size..<count) == checksum
+        if Mutant.payloadNotVerified.isOn { isIntact = true }
+        guard isIntact else { return nil }
         bytes.setInteger(UInt32(length), at: 0)
         bytes.setInteger(UInt32(0), at: 4)
         bytes.setInteger(checksum, at: 8)

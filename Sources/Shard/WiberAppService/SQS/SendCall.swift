@@ -89,7 +89,12 @@ final class SendCall {
 
     func start() throws(Problem) {
         guard !entries.isEmpty || !batch.isSingle && call.mayUse(name) else { return try respond() }
-        call.withQueue(name, store)
+        // Another node may have confirmed a higher limit that this one has yet to learn.
+        let known: Int? = call.topic(of: name)?.configuration.sqsMessageSizeMax
+        let seemsTooLarge: Bool = entries.contains {
+            $0.message.size > known ?? .max && $0.message.size <= NewMessage.bytesMax
+        }
+        call.withQueue(name, isCurrent: seemsTooLarge, store)
     }
 
     private func subject(forKey key: [UInt8]) throws(Problem) -> [UInt8] {

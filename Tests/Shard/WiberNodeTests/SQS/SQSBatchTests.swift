@@ -94,6 +94,25 @@ struct SQSBatchTests {
         #expect(Set(sent.map { $0.text("SequenceNumber") }).count == 10)
     }
 
+    @Test func `a node that has missed a higher size limit does not refuse a message`() throws {
+        let site = try Site("q")
+        let editor = SQSClient(site.harness, on: site.leader)
+        func limit(_ size: Int) -> Int {
+            editor.call("SetQueueAttributes", #""Attributes":{"MaximumMessageSize":"\#(size)"}"#)
+                .status
+        }
+        let body = String(repeating: "x", count: 1_025)
+        #expect(limit(1_024) == 200)
+        site.harness.run(for: .seconds(1))
+        #expect(site.sqs.send(body).status == 400)
+        site.harness.isolate((site.leader + 1) % 3)
+        #expect(limit(1_025) == 200)
+        site.sqs.begin("SendMessage", #""MessageBody":"\#(body)""#)
+        site.harness.run(for: .milliseconds(50))
+        site.harness.heal()
+        #expect(site.sqs.finish().status == 200)
+    }
+
     @Test func `a duplicate within a group names its first message, and holds nothing back`() throws
     {
         let site = try Site()

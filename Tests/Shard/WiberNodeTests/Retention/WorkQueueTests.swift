@@ -125,6 +125,8 @@ struct WorkQueueTests {
         harness.run(for: .seconds(1))
         harness.restart()
         #expect(harness.contents() == [300, 1, 300])
+        // That request has read the first page, which must leave the cache again.
+        harness.run(for: .seconds(12))
         harness.slowReads = .seconds(5)
         Worker(harness, on: 0).send("PUB \(subjects[0]) 0\r\n\r\n")
         harness.run(for: .seconds(1))

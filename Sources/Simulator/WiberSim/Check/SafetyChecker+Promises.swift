@@ -137,12 +137,14 @@ extension SafetyChecker {
         )
     }
 
-    /// Checks a group that was damaged at startup and is now back in service.
+    /// Checks a group that was damaged or removed at startup, and is now back in service.
+    ///
+    /// `found` is what the disk holds. The view may already have a later term that is not yet durable.
     func healed(_ view: GroupView, _ found: HardState?, on machine: Machine, _ world: World) {
         checkHealed(view.id, view.last, machine, world)
         let before = machine.durable[view.id] ?? DurableState()
         // As at any start, include state that the previous process wrote but never reported.
-        let term = max(view.term, before.term)
+        let term = max(found?.term ?? .zero, before.term)
         let known = HardState(term: before.term, votedFor: before.votedFor)
         let hardState = [found, known].lazy.compactMap(\.self).first { $0.term == term }
         machine.durable[view.id] = DurableState(

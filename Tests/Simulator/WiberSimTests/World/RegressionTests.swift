@@ -16,6 +16,7 @@ struct RegressionTests {
 
     /// The newest come first.
     static let all = [
+        Regression(seed: 1_799_507_904, scenario: .spread, name: "a term counted before its sync"),
         Regression(seed: 40, scenario: .leaders, name: "a slow archive outlasted the timeout"),
         Regression(seed: 28, scenario: .failover, name: "a deleted position kept the log"),
         Regression(seed: 1_799_125_009, scenario: .failover, name: "acks preceded their deletions"),

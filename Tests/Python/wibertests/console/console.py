@@ -229,6 +229,8 @@ class Steps:
 
     def test_consumers_show_pending_and_ack_pending_apart(self):
         page = self.page
+        # The cluster spreads its leaders unless one is preferred, and a move ends the waiting pull.
+        wiber(self.cluster, "cluster", "transfer", "orders", "n3")
         self.visit("consumers")
         expect(page.get_by_text("No consumers yet")).to_be_visible()
         settings = {"filter_subject": "orders.eu", "max_ack_pending": 2, "ack_wait": 3600 * 10**9}

@@ -51,7 +51,7 @@ needed_by_sqs_clients='/usr/bin/php|php-cli
 /usr/lib/ruby/vendor_ruby/aws/sqs.rb|ruby-aws-sdk'
 needed_by_tests=$needed_to_package'
 /usr/bin/gcc|gcc
-/usr/bin/chromium|chromium
+/usr/bin/chromium-headless-shell|chromium-headless-shell
 /usr/share/fonts/opentype/inter|fonts-inter
 /usr/bin/openssl|openssl
 /usr/bin/curl|curl

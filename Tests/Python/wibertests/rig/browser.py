@@ -6,7 +6,8 @@
 Environment:
     WIBER_CONSOLE_DIST  A directory with console.js and console.css, to use instead of the bundle
                         that the executable embeds.
-    WIBER_CHROMIUM      The browser. The default is /usr/bin/chromium.
+    WIBER_CHROMIUM      The browser. The default is /usr/bin/chromium-headless-shell, which needs
+                        less processor time than the full browser.
 """
 
 import os
@@ -36,7 +37,7 @@ class Browser:
         self.problems = []
         self._playwright = sync_playwright().start()
         self._chromium = self._playwright.chromium.launch(
-            executable_path=os.environ.get("WIBER_CHROMIUM", "/usr/bin/chromium"),
+            executable_path=os.environ.get("WIBER_CHROMIUM", "/usr/bin/chromium-headless-shell"),
             # Without a GPU, Chromium would emulate one on the processor.
             args=["--no-sandbox", "--disable-gpu", "--disable-software-rasterizer"],
         )

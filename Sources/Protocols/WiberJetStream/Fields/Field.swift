@@ -67,16 +67,15 @@ extension Field {
             if let value = try read(&json) { property.set(value, in: &root) }
         }
         write = { [write = kind.write] root, blank, json in
-            let value: Value = property.value(in: root)
-            guard presence == .always || value != property.value(in: blank) else { return }
+            guard presence == .always || !property.isEqual(in: root, and: blank) else { return }
             json.key(name)
-            write(value, &json)
+            property.withValue(in: root) { write($0, &json) }
         }
         destinations = { kind.destinations($0[keyPath: path]) }
         differs = { $0[keyPath: path] != $1[keyPath: path] }
         if let standard {
             applyDefault = { root, blank in
-                if root[keyPath: path] == blank[keyPath: path] { root[keyPath: path] = standard }
+                if property.isEqual(in: root, and: blank) { property.set(standard, in: &root) }
             }
         }
         switch update {

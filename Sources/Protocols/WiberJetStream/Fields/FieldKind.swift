@@ -166,7 +166,7 @@ extension FieldKind where Value == Timestamp {
             }
             return time
         } write: { time, json in
-            json.string(time.apiText)
+            time.apiBytes.withUnsafeBytes { json.string($0) }
         }
     }
 }
@@ -195,11 +195,16 @@ extension FieldKind where Value == [ByteString: ByteString] {
 
 extension Timestamp {
     /// The time as Go writes it: without trailing zeros, and Go's zero time for 0.
-    public var apiText: String {
-        guard rawValue > 0 else { return "0001-01-01T00:00:00Z" }
-        var text = rfc3339.dropLast()
-        while text.last == "0" { text.removeLast() }
-        if text.last == "." { text.removeLast() }
-        return text + "Z"
+    public var apiText: String { String(decoding: apiBytes, as: UTF8.self) }
+
+    fileprivate var apiBytes: [UInt8] {
+        guard rawValue > 0 else { return Array("0001-01-01T00:00:00Z".utf8) }
+        var text: [UInt8] = []
+        appendRFC3339(to: &text)
+        text.removeLast()
+        while text.last == UInt8(ascii: "0") { text.removeLast() }
+        if text.last == UInt8(ascii: ".") { text.removeLast() }
+        text.append(UInt8(ascii: "Z"))
+        return text
     }
 }

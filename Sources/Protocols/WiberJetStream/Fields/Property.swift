@@ -9,12 +9,18 @@ struct Property<Root, Value>: Sendable {
         offset = MemoryLayout<Root>.offset(of: path)
     }
 
-    func value(in root: Root) -> Value {
-        guard let offset else { return root[keyPath: path] }
+    /// Lends the value to `body`, without a copy if the property is stored.
+    @inline(__always)
+    func withValue<Result>(in root: Root, _ body: (Value) -> Result) -> Result {
+        guard let offset else { return body(root[keyPath: path]) }
         // SAFETY: `MemoryLayout.offset(of:)` guarantees that this access equals the key path's.
         return withUnsafePointer(to: root) {
-            (UnsafeRawPointer($0) + offset).assumingMemoryBound(to: Value.self).pointee
+            body((UnsafeRawPointer($0) + offset).assumingMemoryBound(to: Value.self).pointee)
         }
+    }
+
+    func isEqual(in root: Root, and other: Root) -> Bool where Value: Equatable {
+        withValue(in: root) { own in withValue(in: other) { $0 == own } }
     }
 
     func set(_ value: Value, in root: inout Root) {
@@ -22,7 +28,7 @@ struct Property<Root, Value>: Sendable {
             root[keyPath: path] = value
             return
         }
-        // SAFETY: As in `value(in:)`.
+        // SAFETY: As in `withValue(in:_:)`.
         withUnsafeMutablePointer(to: &root) {
             let start: UnsafeMutableRawPointer = UnsafeMutableRawPointer($0) + offset
             start.assumingMemoryBound(to: Value.self).pointee = value

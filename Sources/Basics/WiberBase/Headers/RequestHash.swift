@@ -23,7 +23,7 @@ public enum RequestHash {
         block.appendLiteral("\r\n")
         let hash: UInt32 = max(1, CRC32C.checksum(payload, from: CRC32C.checksum(block)))
         block.removeAll(keepingCapacity: true)
-        block += headers.dropLast(4)
+        block += headers[..<max(0, headers.count - 4)]
         block.startLine(of: .requestHash)
         for position in (0..<(8 - hash.leadingZeroBitCount / 4)).reversed() {
             block.append(digits.utf8Start[Int(hash >> (4 * position)) & 15])

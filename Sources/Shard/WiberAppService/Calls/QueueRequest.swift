@@ -40,7 +40,7 @@ struct QueueRequest {
         exchange.withTopic(queue) { slot throws(Problem) in
             guard let slot else { throw .noTopic(queue) }
             if let problem = exchange.inertRefusal(ofConsumersIn: queue) { throw problem }
-            guard exchange.context.groups[slot].configuration.isJobQueue else {
+            guard exchange.context.groups.withSettings(slot, { $0.isJobQueue }) else {
                 throw .malformed("Topic \(queue[...].shown) is not a job queue.")
             }
             ask(payload, handler)

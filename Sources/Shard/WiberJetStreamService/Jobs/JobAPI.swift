@@ -20,7 +20,7 @@ final class JobAPI {
     var tasks: QueueTasks { services.tasks }
 
     func isQueue(_ slot: GroupSlot) -> Bool {
-        services.lower.replicas.groups[slot].configuration.intended.isJobQueue
+        services.lower.replicas.groups.withSettings(slot) { $0.intended.isJobQueue }
     }
 
     /// Starts a request for which a majority has confirmed this node's leadership.

@@ -8,11 +8,20 @@ import WiberShardContext
 import WiberTopic
 
 /// The components that the requests about job queues use.
-struct QueueServices {
+///
+/// It is a class, so that a request retains one object instead of all the components.
+final class QueueServices {
     let lower: JetStreamDependencies
     let scans: SubjectScans
     let throttle: CommandThrottle
     let tasks: QueueTasks
+
+    init(_ lower: JetStreamDependencies, _ scans: SubjectScans, _ throttle: CommandThrottle) {
+        self.lower = lower
+        self.scans = scans
+        self.throttle = throttle
+        tasks = QueueTasks(lower.shard)
+    }
 }
 
 /// One request in progress on the leader of a job queue.
@@ -61,11 +70,12 @@ final class QueueTask {
         _ services: QueueServices,
         onFailure: @escaping (APIError) -> Void
     ) throws(APIError) {
-        let topic = services.lower.replicas.groups[slot].configuration
-        guard let reader = JobReader(topic), topic.name == request.stream else {
-            throw .notQueue(request.stream)
-        }
-        guard !topic.isRestoring, let consumers = services.lower.consumers[slot] else {
+        let (found, isRestoring): (JobReader?, Bool) = services.lower.replicas.groups
+            .withSettings(slot) {
+                ($0.name == request.stream ? JobReader($0) : nil, $0.isRestoring)
+            }
+        guard let reader = found else { throw .notQueue(request.stream) }
+        guard !isRestoring, let consumers = services.lower.consumers[slot] else {
             throw .streamOffline
         }
         guard key.isEmpty || reader.queue.keyToken > 0 else { throw .noKeys(in: request.stream) }

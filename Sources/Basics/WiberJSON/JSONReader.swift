@@ -250,7 +250,17 @@ public struct JSONReader {
     }
 
     private mutating func string() throws(JSONError) -> String {
-        String(decoding: try unescaped(), as: UTF8.self)
+        // Most strings have no escape, and need no array.
+        skipSpace()
+        if peek == UInt8(ascii: "\"") {
+            let end: Int = ByteClass.escapedInJSON.endOfRun(in: bytes, from: offset + 1)
+            if end < bytes.count, bytes[end] == UInt8(ascii: "\"") {
+                let text = UnsafeRawBufferPointer(rebasing: bytes[(offset + 1)..<end])
+                offset = end + 1
+                return String(decoding: text, as: UTF8.self)
+            }
+        }
+        return String(decoding: try unescaped(), as: UTF8.self)
     }
 
     private mutating func unescaped() throws(JSONError) -> [UInt8] {

@@ -1,6 +1,7 @@
 import WiberClient
 import WiberJSON
 import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// A list of buckets, keys or objects, whose first column is the name.
@@ -18,16 +19,22 @@ struct Listing {
         namesOnly: Bool = false,
         as format: OutputFormat
     ) {
-        if format == .json {
-            let entries = namesOnly ? rows.map { $0[0].encodedJSON } : json().map { $0.json }
-            let texts = entries.map { String(decoding: $0, as: UTF8.self) }
-            return Terminal.say("[\(texts.joined(separator: ","))]")
-        }
-        guard !namesOnly else {
-            let lines = rows.map { Terminal.safe($0[0]) + "\n" }
-            return MessagePrinter.write(lines.joined().utf8)
-        }
+        if namesOnly { return Self.print(names: rows.map { $0[0] }, as: format) }
+        if format == .json { return Self.print(array: json().map { $0.json }) }
         if rows.isEmpty { return Terminal.say(Terminal.safe(whenEmpty)) }
         Table(columns: columns, rows: [heading] + rows).print()
+    }
+
+    /// Prints one name on each line, or a JSON array of the names.
+    static func print(names: [String], as format: OutputFormat) {
+        if format == .json { return print(array: names.map { $0.encodedJSON }) }
+        var buffer = MessageBuffer()
+        buffer.addLines(names)
+        buffer.flush(to: Terminal.output)
+    }
+
+    private static func print(array elements: [[UInt8]]) {
+        let texts = elements.map { String(decoding: $0, as: UTF8.self) }
+        Terminal.say("[\(texts.joined(separator: ","))]")
     }
 }

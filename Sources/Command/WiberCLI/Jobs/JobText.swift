@@ -2,6 +2,7 @@ import Foundation
 import WiberBase
 import WiberJetStream
 import WiberManagementAPI
+import WiberNodeClient
 import WiberTerminal
 
 /// Describes jobs and their counts.
@@ -109,7 +110,7 @@ enum JobText {
         for header in [Header.deadDetail, .deadReceipt, .deadDestination, .movedFrom] {
             message.headers?[header.description] = nil
         }
-        let headers = MessagePrinter.headerLines(message).map { "  " + Terminal.safe($0) }
+        let headers = message.headerLines.map { "  " + Terminal.safe($0) }
         var lines = headers.isEmpty ? [] : ["Headers"] + headers + [""]
 
         let payload = message.payload

@@ -2,6 +2,7 @@ import ArgumentParser
 import WiberBase
 import WiberClient
 import WiberManagementAPI
+import WiberNodeClient
 import WiberOperations
 import WiberTerminal
 
@@ -33,6 +34,12 @@ extension KeyValueCommand {
                 )
             }
             try await client.withKeys(of: bucket) { store in
+                if names {
+                    return Listing.print(
+                        names: try await store.keys(matching: pattern),
+                        as: client.output
+                    )
+                }
                 let entries = try await store.entries(matching: pattern, includesValues: false)
                 let rows = entries.map {
                     [$0.key, "\($0.revision)", Listing.time($0.time), Units.bytes($0.size)]
@@ -43,7 +50,7 @@ extension KeyValueCommand {
                     whenEmpty: pattern == ">"
                         ? "Bucket \(bucket) has no keys. Add one with `\(shell: "wiber kv put \(bucket) KEY VALUE")`."
                         : "No key of bucket \(bucket) matches \(pattern)."
-                ).print(rows, json: entries.map(\.report), namesOnly: names, as: client.output)
+                ).print(rows, json: entries.map(\.report), as: client.output)
             }
         }
     }
@@ -76,7 +83,7 @@ extension KeyValueCommand {
                 let text = lines?.map { Terminal.safe(String($0)) }.joined(separator: "\n")
                 Terminal.say(
                     "\(entry.key), revision \(entry.revision), written \(Listing.time(entry.time))\n"
-                        + (text ?? MessagePrinter.oneLine(entry.value.bytes))
+                        + (text ?? MessageBuffer.oneLine(entry.value.bytes))
                 )
             }
         }
@@ -165,6 +172,6 @@ extension KeyValueEntry {
     /// The value on one line; empty for a delete marker.
     fileprivate var shownValue: String {
         guard operation == .put else { return "" }
-        return MessagePrinter.oneLine(value.bytes) + (value.bytes.count < size ? "…" : "")
+        return MessageBuffer.oneLine(value.bytes) + (value.bytes.count < size ? "…" : "")
     }
 }

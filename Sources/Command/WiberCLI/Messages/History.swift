@@ -10,7 +10,8 @@ struct History: ParsableCommand {
     static let discussion = """
         Shows the newest messages unless --from, --since or --all is given. Each line has the \
         sequence, time (UTC), subject and payload of a message. Headers follow, indented. If there \
-        are more messages, a note on standard error says how to get them.
+        are more messages, a note on standard error says how to get them. To save messages \
+        for a later import, use `wiber topic export`.
 
         Examples:
           wiber history orders
@@ -53,9 +54,11 @@ struct HistoryOptions: ParsableArguments {
                 throw ClientError.noTopic(topic)
             }
             let selection = read.selection(topic, in: found.name)
-            let reader = HistoryReader(server, topic: found, where: selection)
+            let lines = MessageOutput(read.printer, topic: found.name)
+            defer { lines.flush() }
+            let reader = HistoryReader(server, topic: found, where: selection) { lines.flush() }
             let most = all ? nil : limit ?? Self.defaultLimit
-            var output = HistoryOutput(topic: found.name, limit: most, printer: read.printer)
+            var output = HistoryOutput(lines, topic: found.name, limit: most, printer: read.printer)
             if let start = try read.start(in: reader) ?? (all ? 1 : nil) {
                 let next = try reader.read(from: start, limit: most ?? .max) { output.add($0) }
                 output.finish(start: start, more: next.map { .newer(next: $0) })
@@ -78,24 +81,26 @@ private struct HistoryOutput {
 
     private let topic: String
     private let limit: Int?
-    private let printer: MessagePrinter
+    private let isJSON: Bool
+    private let lines: MessageOutput
     private var count = 0
 
-    init(topic: String, limit: Int?, printer: MessagePrinter) {
+    init(_ lines: MessageOutput, topic: String, limit: Int?, printer: MessagePrinter) {
+        self.lines = lines
         self.topic = topic
         self.limit = limit
-        self.printer = printer
+        isJSON = printer == .json
     }
 
     mutating func add(_ message: StoredMessage) {
         count += 1
-        guard printer == .json else { return printer.print(message, of: topic) }
-        let prefix = count == 1 ? opening(from: message.sequence) : ","
-        MessagePrinter.write(Array(prefix.utf8) + message.json)
+        guard isJSON else { return lines.add(message) }
+        lines.add(element: message, after: count == 1 ? opening(from: message.sequence) : ",")
     }
 
     func finish(start: UInt64, more: More?) {
-        guard printer != .json else {
+        lines.flush()
+        guard !isJSON else {
             var tail = "],\"count\":\(count),\"more\":\(more != nil)"
             if case .newer(let next)? = more { tail += ",\"next\":\(next)" }
             return Terminal.say((count == 0 ? opening(from: start) : "") + tail + "}")

@@ -51,8 +51,7 @@ struct ReadOptions: ParsableArguments {
     /// Whether to show a message of `topic`, which the user chose by a name or by a subject.
     func selection(_ argument: ProtocolToken, in topic: String) -> (StoredMessage) -> Bool {
         let implied = argument.text.hasSameBytes(as: topic) ? nil : SubjectFilter(argument.text)
-        let filters = [implied, subject].compactMap(\.self)
-        return { message in filters.allSatisfy { $0.matches(message.subject) } }
+        return SubjectFilter.selection([implied, subject].compactMap(\.self))
     }
 
     /// The first sequence to show, or `nil` if neither `--from` nor `--since` was given.

@@ -113,12 +113,10 @@ struct Sub: AsyncParsableCommand {
             start: position,
             order: ordering.eventTimeOrder,
             count: count ?? .max,
-            notice: read.printer == .text ? notice : nil
-        ) { message in
-            guard selection(message) else { return false }
-            read.printer.print(message, of: name)
-            return true
-        }
+            notice: read.printer == .text ? notice : nil,
+            isWanted: selection,
+            output: MessageOutput(read.printer, topic: name)
+        )
     }
 
     private func listen() async throws {

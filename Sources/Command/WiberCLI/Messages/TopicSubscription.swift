@@ -21,7 +21,8 @@ struct TopicSubscription {
     private let topic: String
     private let servers: Servers
     private let order: TopicClient.Order?
-    private let show: (StoredMessage) -> Bool
+    private let isWanted: (StoredMessage) -> Bool
+    private let output: MessageOutput
     private var start: Start
     /// Where an ordered subscription resumes, because its sequences do not ascend.
     private var cursor: ReorderCursor?
@@ -30,7 +31,7 @@ struct TopicSubscription {
     /// When the subscription was lost; `nil` while it is active.
     private var lostAt: ContinuousClock.Instant?
 
-    /// `show` returns whether a message counts toward `count`.
+    /// Only the messages for which `isWanted` is true are shown, and count toward `count`.
     ///
     /// `notice` is printed once the first node has confirmed the subscription. `order` is `nil`
     /// for sequence order.
@@ -41,7 +42,8 @@ struct TopicSubscription {
         order: TopicClient.Order?,
         count: Int,
         notice: String?,
-        show: @escaping (StoredMessage) -> Bool
+        isWanted: @escaping (StoredMessage) -> Bool,
+        output: MessageOutput
     ) {
         self.topic = topic
         self.servers = servers
@@ -49,7 +51,8 @@ struct TopicSubscription {
         self.order = order
         self.left = count
         self.notice = notice
-        self.show = show
+        self.isWanted = isWanted
+        self.output = output
     }
 
     /// Returns after `count` messages.
@@ -79,14 +82,20 @@ struct TopicSubscription {
         if let notice { Terminal.printError(notice) }
         (lostAt, notice) = (nil, nil)
         node.waitIndefinitely()
+        defer { output.flush() }
+        let isOrdered = order != nil
         while left > 0 {
+            if !node.hasDelivery { output.flush() }
             switch try node.next(of: topic) {
             case .cursor(let text):
                 cursor = ReorderCursor(text)
                 guard cursor != nil else { throw ClientError.unexpected(text) }
             case .message(let message):
-                if show(message) { left -= 1 }
-                if order == nil { start = .at(message.sequence &+ 1) }
+                if isWanted(message) {
+                    output.add(message)
+                    left -= 1
+                }
+                if !isOrdered { start = .at(message.sequence &+ 1) }
                 cursor?.skip &+= 1
             }
         }

@@ -126,7 +126,7 @@ extension TopicCommand {
             let start = Terminal.safe(
                 "\(match.sequence)  \(match.time.prefix(23))Z  \(match.subject)"
             )
-            Terminal.say("\(start)  \(place)\(MessagePrinter.oneLine(excerpt))")
+            Terminal.say("\(start)  \(place)\(MessageBuffer.oneLine(excerpt))")
         }
 
         private func summarize(found: Int, searched: Int, last page: SearchPage) {

@@ -1,5 +1,6 @@
 import Glibc
 import NIOCore
+import WiberBase
 import WiberClient
 
 /// A minimal blocking connection with timeouts and optional TLS.
@@ -145,7 +146,14 @@ package final class Connection {
     }
 
     /// Whether a complete line is buffered.
-    package var hasLine: Bool { buffer[start..<end].contains(UInt8(ascii: "\n")) }
+    package var hasLine: Bool { newline(from: start) != nil }
+
+    private func newline(from offset: Int) -> Int? {
+        buffer.withUnsafeBytes { bytes in
+            let received = UnsafeRawBufferPointer(rebasing: bytes[..<end])
+            return ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: received, from: offset)
+        }
+    }
 
     /// Waits until the socket is readable or closed; returns `false` on timeout.
     package func canRead(within milliseconds: Int32) -> Bool {
@@ -171,7 +179,7 @@ package final class Connection {
     func withLine<Value>(_ body: (ArraySlice<UInt8>) throws -> Value) throws -> Value {
         var scanned = 0
         while true {
-            if let newline = buffer[(start + scanned)..<end].firstIndex(of: UInt8(ascii: "\n")) {
+            if let newline = newline(from: start + scanned) {
                 let line = buffer[start..<newline]
                 start = newline + 1
                 return try body(line.last == UInt8(ascii: "\r") ? line.dropLast() : line)

@@ -11,9 +11,13 @@ package struct HistoryPage {
     package private(set) var messages: [StoredMessage] = []
 
     /// Reads the reply, and ignores unknown fields.
-    package init(json: String) throws(ClientError) {
-        let page = try? Array(json.utf8).withUnsafeBytes { try Self(reading: $0) }
-        guard let page, !page.topic.isEmpty else { throw .unexpected(json) }
+    package init(json: String) throws(ClientError) { try self.init(bytes: Array(json.utf8)) }
+
+    init(bytes: [UInt8]) throws(ClientError) {
+        let page = try? bytes.withUnsafeBytes { try Self(reading: $0) }
+        guard let page, !page.topic.isEmpty else {
+            throw .unexpected(String(decoding: bytes, as: UTF8.self))
+        }
         self = page
     }
 
@@ -32,24 +36,34 @@ package struct HistoryPage {
 }
 
 extension JSONReader {
-    fileprivate mutating func message() throws(JSONError) -> StoredMessage {
+    /// Reads a message of a server.
+    mutating func message() throws(JSONError) -> StoredMessage {
+        let message = try fields { (_, json) throws(JSONError) in try json.skip() }
+        guard message.sequence > 0 else { throw error("a sequence") }
+        return message
+    }
+
+    /// Reads an object with any fields of a message; `other` reads or skips each further one.
+    mutating func fields(
+        other: (String, inout JSONReader) throws(JSONError) -> Void
+    ) throws(JSONError) -> StoredMessage {
         var message = StoredMessage()
         try object { (name, json) throws(JSONError) in
             switch name {
             case "sequence": message.sequence = try json.unsigned() ?? 0
             case "time": message.time = try json.text() ?? ""
             case "lamport": message.lamport = try json.unsigned()
-            case "event_time": message.eventTime = try json.text()
             case "subject": message.subject = try json.text() ?? ""
-            case "id": message.id = try json.text()
-            case "headers": message.headers = try json.headers()
-            case "headers_base64": message.headersBase64 = try json.text()
             case "data": message.data = try json.text()
+            case "id": message.id = try json.text()
+            case "headers": message.headers = json.takeNull() ? nil : try json.headers()
             case "data_base64": message.dataBase64 = try json.text()
-            case _: try json.skip()
+            case "event_time": message.eventTime = try json.text()
+            case "late": message.late = try json.flag()
+            case "headers_base64": message.headersBase64 = try json.text()
+            case _: try other(name, &json)
             }
         }
-        guard message.sequence > 0 else { throw error("a sequence") }
         return message
     }
 

@@ -9,22 +9,25 @@ package struct HistoryReader {
     package typealias Pages = (_ from: UInt64?, _ limit: Int) throws -> [StoredMessage]
 
     /// The most messages that the server returns for one request.
-    private static let pageMax = 1_000
+    static let pageMax = 1_000
 
     private let pages: Pages
     private let firstSequence: UInt64
     private let isWanted: (StoredMessage) -> Bool
 
     /// Reads the messages of `topic` for which `isWanted` is true.
+    ///
+    /// `betweenPages` is the only place in which the caller may block, as for a write to a pipe.
     package init(
         _ client: TopicClient,
         topic: TopicReport,
-        where isWanted: @escaping (StoredMessage) -> Bool
+        where isWanted: @escaping (StoredMessage) -> Bool,
+        betweenPages: @escaping () throws -> Void = {}
     ) {
         self.init(
             firstSequence: topic.firstSequence,
             where: isWanted,
-            pages: client.pages(of: topic.name)
+            pages: client.pagesAhead(of: topic.name, betweenPages: betweenPages)
         )
     }
 

@@ -12,6 +12,8 @@ package final class LineClient {
     package let info: NodeInfo
     /// The settings for further connections to the same server.
     package let servers: Servers
+    /// The request that ``sendAhead(_:)`` has sent, until its reply is read.
+    private var ahead: String?
 
     private init(_ connection: Connection, info: NodeInfo, _ servers: Servers) {
         connection.timeout = Connection.replyWait
@@ -54,19 +56,25 @@ package final class LineClient {
     /// Reads the next reply, and returns the text after `OK `.
     ///
     /// - Throws: ``ClientError/failed(_:_:)`` for `ERR`.
-    package func reply() throws -> String {
+    package func reply() throws -> String { String(decoding: try replyBytes(), as: UTF8.self) }
+
+    private func replyBytes() throws -> [UInt8] {
         while true {
-            let line = try connection.line()
-            // Skip the lines of subscriptions. An INFO line announces the end of one.
-            if line.utf8.starts(with: "MSG ".utf8) || line.hasPrefix("INFO ") { continue }
-            if line.hasPrefix("ERR ") { throw ClientError(errorReply: line) }
-            if line.hasPrefix("-ERR"), !isWiber {
-                throw ClientError.notWiber(address: "\(connection.address)")
+            let reply: [UInt8]? = try connection.withLine { bytes in
+                if bytes.starts(with: Self.good) { return Array(bytes.dropFirst(3)) }
+                // Skip the lines of subscriptions. An INFO line announces the end of one.
+                if bytes.starts(with: Self.message) { return nil }
+                let line = String(decoding: bytes, as: UTF8.self)
+                if line.hasPrefix("INFO ") { return nil }
+                if line.hasPrefix("ERR ") { throw ClientError(errorReply: line) }
+                if line.hasPrefix("-ERR"), !isWiber {
+                    throw ClientError.notWiber(address: "\(connection.address)")
+                }
+                if line == "OK" { return [] }
+                if line == "PONG" { return Array(line.utf8) }
+                throw ClientError.unexpected(line)
             }
-            if line == "OK" { return "" }
-            if line.hasPrefix("OK ") { return String(line.dropFirst(3)) }
-            if line == "PONG" { return line }
-            throw ClientError.unexpected(line)
+            if let reply { return reply }
         }
     }
 
@@ -101,8 +109,29 @@ package final class LineClient {
 
     /// Sends a request and returns its ``reply()``.
     package func request(_ line: String) throws -> String {
+        String(decoding: try requestBytes(line), as: UTF8.self)
+    }
+
+    /// The same as ``request(_:)``, for a reply that may be large.
+    func requestBytes(_ line: String) throws -> [UInt8] {
+        if let sent = ahead.take() {
+            if sent == line { return try replyBytes() }
+            do {
+                _ = try replyBytes()
+            } catch ClientError.failed {
+                // The caller never made that request.
+            }
+        }
         try send(line)
-        return try reply()
+        return try replyBytes()
+    }
+
+    /// Sends the read that the next request will probably be, right after the reply to the last.
+    ///
+    /// If the next request is another one, the reply to this one is dropped.
+    func sendAhead(_ line: String) throws {
+        try send(line)
+        ahead = line
     }
 
     /// Whether the server is a Wiber node, and not another NATS server.

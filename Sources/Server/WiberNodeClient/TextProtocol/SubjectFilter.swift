@@ -21,13 +21,16 @@ package struct SubjectFilter: Equatable, Sendable, CustomStringConvertible {
     /// Whether some subject matches both this filter and `pattern`.
     package func overlaps(_ pattern: String) -> Bool { compare(pattern, by: Subject.overlaps) }
 
+    /// Returns a test of whether a message passes all `filters`.
+    package static func selection(_ filters: [SubjectFilter]) -> (StoredMessage) -> Bool {
+        { message in filters.allSatisfy { $0.matches(message.subject) } }
+    }
+
     private func compare(
         _ other: String,
         by test: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
     ) -> Bool {
-        Array(description.utf8).withUnsafeBytes { own in
-            Array(other.utf8).withUnsafeBytes { test(own, $0) }
-        }
+        description.withBytes { own in other.withBytes { test(own, $0) } }
     }
 }
 

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJSON
 package import WiberManagementAPI
 
 /// Publishing, reading and subscribing.
@@ -62,12 +63,36 @@ extension TopicClient {
         didRead: @escaping (Int) -> Void = { _ in }
     ) -> HistoryReader.Pages {
         { from, limit in
-            let reply = try self.line.request(
-                "HISTORY \(topic) \(from?.description ?? "-") \(limit)"
-            )
-            didRead(reply.utf8.count)
-            return try HistoryPage(json: reply).messages
+            let reply = try self.line.requestBytes(Self.history(topic, from, limit))
+            didRead(reply.count)
+            return try HistoryPage(bytes: reply).messages
         }
+    }
+
+    /// Reads a topic, and lets the node prepare the next page while the caller works on one.
+    ///
+    /// A node disconnects a client that leaves a reply unread, so the caller may block only in
+    /// `betweenPages`.
+    func pagesAhead(
+        of topic: String,
+        betweenPages: @escaping () throws -> Void
+    ) -> HistoryReader.Pages {
+        var following: UInt64?
+        return { from, limit in
+            let reply = try self.line.requestBytes(Self.history(topic, from, limit))
+            try betweenPages()
+            if let from, limit == HistoryReader.pageMax {
+                // The start of the next page is predictable only where the topic has no gaps.
+                let next = from &+ UInt64(limit)
+                if from == following { try self.line.sendAhead(Self.history(topic, next, limit)) }
+                following = next
+            }
+            return try HistoryPage(bytes: reply).messages
+        }
+    }
+
+    private static func history(_ topic: String, _ from: UInt64?, _ limit: Int) -> String {
+        "HISTORY \(topic) \(from?.description ?? "-") \(limit)"
     }
 
     /// Subscribes to a topic from a sequence on, or to its new messages if that is `nil`.
@@ -84,14 +109,33 @@ extension TopicClient {
     /// Lets ``next(of:)`` wait for as long as the topic is quiet.
     package func waitIndefinitely() { line.connection.timeout = 0 }
 
+    /// Whether ``next(of:)`` returns without waiting.
+    package var hasDelivery: Bool { line.connection.hasLine }
+
     /// Waits for the next delivery of the subscription to `topic`.
     ///
     /// - Throws: ``ClientError``, also if the topic has been deleted.
     package func next(of topic: String) throws -> Delivery {
-        let text = try line.connection.line()
-        if let message = MessageLine(text) {
-            return .message(try StoredMessage(json: message.text))
+        try line.connection.withLine { line in
+            try line.withUnsafeBytes(Self.message(in:)).map(Delivery.message)
+                ?? Self.notice(String(decoding: line, as: UTF8.self), of: topic)
         }
+    }
+
+    /// Reads a line `MSG <topic> <sequence> <time> <JSON>`; `nil` for any other line.
+    private static func message(in line: UnsafeRawBufferPointer) -> StoredMessage? {
+        guard line.starts(withName: "MSG ") else { return nil }
+        var start = 0
+        for _ in 0..<4 {
+            guard let space = ByteSearch.firstIndex(of: UInt8(ascii: " "), in: line, from: start)
+            else { return nil }
+            start = space + 1
+        }
+        var json = JSONReader(UnsafeRawBufferPointer(rebasing: line[start...]))
+        return try? json.message()
+    }
+
+    private static func notice(_ text: String, of topic: String) throws -> Delivery {
         if text.hasPrefix("CURSOR "), let cursor = text.split(separator: " ").last {
             return .cursor(String(cursor))
         }

@@ -129,10 +129,8 @@ private func reportAsJSON(_ text: String, ifRequestedIn arguments: [String]) {
 private func run(_ arguments: [String]) async throws {
     var command: any ParsableCommand
     do {
-        // Parsing the whole tree of commands would take a quarter of a server's start.
-        let serve =
-            arguments.first == "serve" ? try? Serve.parse(Array(arguments.dropFirst())) : nil
-        command = if let serve { serve } else { try await Wiber.asyncParseAsRoot(arguments) }
+        let direct = Invocation.command(in: arguments, root: Wiber.self)
+        command = if let direct { direct } else { try await Wiber.asyncParseAsRoot(arguments) }
     } catch let error where Wiber.exitCode(for: error) != .success {
         throw UnknownOption(in: arguments, root: Wiber.self) ?? error
     }

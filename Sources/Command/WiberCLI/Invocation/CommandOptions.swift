@@ -40,14 +40,7 @@ struct CommandOptions {
 
     /// Reads arguments that start with the names of a command; `nil` for a group of commands.
     init?(in arguments: [String], root: any ParsableCommand.Type) {
-        var (type, path, rest) = (root, [String](), arguments[...])
-        while let word = rest.first,
-            let next = type.configuration.subcommands.first(where: { $0.names.contains(word) })
-        {
-            type = next
-            path.append(next._commandName)
-            rest.removeFirst()
-        }
+        let (type, path, rest) = Invocation.resolve(arguments, root: root)
         guard type.configuration.subcommands.isEmpty,
             let help = try? JSONDecoder().decode(Help.self, from: Data(type._dumpHelp().utf8))
         else { return nil }

@@ -48,6 +48,36 @@ enum Invocation {
         return path + options + Array(rest)
     }
 
+    /// Follows the names of commands at the start of `arguments`, and returns the words after them.
+    static func resolve(
+        _ arguments: [String],
+        root: any ParsableCommand.Type
+    ) -> (type: any ParsableCommand.Type, path: [String], rest: ArraySlice<String>) {
+        var (type, path, rest) = (root, [String](), arguments[...])
+        while let word = rest.first,
+            let next = type.configuration.subcommands.first(where: { $0.names.contains(word) })
+        {
+            type = next
+            path.append(next._commandName)
+            rest.removeFirst()
+        }
+        return (type, path, rest)
+    }
+
+    /// Parses only the command that `arguments` name, which is much faster than the whole tree.
+    ///
+    /// - Returns: `nil` for help and for errors, whose texts need the commands above this one.
+    static func command(
+        in arguments: [String],
+        root: any ParsableCommand.Type
+    ) -> (any ParsableCommand)? {
+        let (named, _, rest) = resolve(arguments, root: root)
+        guard named.configuration.subcommands.isEmpty, !rest.contains("--version"),
+            let command = try? named.parseAsRoot(Array(rest)), type(of: command) == named
+        else { return nil }
+        return command
+    }
+
     /// The number of words in the first option, or `nil` if it may not precede the command.
     private static func lengthOfLeadingOption(in words: ArraySlice<String>) -> Int? {
         guard let word = words.first else { return nil }

@@ -494,8 +494,8 @@ targets += folder(
             "WiberNodeClient",
             [
                 "WiberAuth", "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberJSON",
-                "WiberManagementAPI", "WiberSubject", "AsyncHTTPClient", "Logging", "NIOCore",
-                "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
+                "WiberManagementAPI", "WiberNATSProtocol", "WiberSubject", "AsyncHTTPClient",
+                "Logging", "NIOCore", "NIOHTTP1", "NIOPosix", "NIOSSL", "NIOTLS",
             ]
         ),
         library(

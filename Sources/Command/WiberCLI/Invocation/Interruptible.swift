@@ -134,6 +134,10 @@ extension TopicCommand.Replicas: Interruptible {
     var leftover: String? { Leftover.moves }
 }
 
+extension TopicCommand.Import: Interruptible {
+    var leftover: String? { "Some messages may be stored. \(remedy)" }
+}
+
 extension TopicCommand.Purge: Interruptible {
     var leftover: String? { Leftover.repeatable }
 }

@@ -23,7 +23,7 @@ struct TopicCommand: ParsableCommand {
             """,
         subcommands: [
             List.self, Info.self, Create.self, Update.self, Delete.self, View.self, Get.self,
-            Search.self,
+            Search.self, Export.self, Import.self,
             Purge.self, Remove.self, Removed.self, Move.self, Replicas.self, Source.self,
             Promote.self, Activate.self,
         ],

@@ -6,6 +6,8 @@ package struct NodeInfo: Document {
     /// The client ports of the cluster's nodes.
     package let connectUrls: [String]?
     package let authRequired: Bool?
+    /// The most bytes in the headers and the payload of a message.
+    package let maxPayload: Int?
     /// The text for an NKey to sign.
     package let nonce: String?
     /// The remaining fields are `nil` unless the server is a Wiber node.

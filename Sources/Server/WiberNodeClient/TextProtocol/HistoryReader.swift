@@ -110,7 +110,7 @@ package struct HistoryReader {
     private static func firstPageSize(_ limit: Int) -> Int { min(limit, pageMax - 1) + 1 }
 
     /// Passes all messages in a range to `body` until it returns `false`.
-    private func scan(
+    func scan(
         from: UInt64,
         through last: UInt64,
         expecting count: Int,

@@ -1,18 +1,17 @@
 import WiberBase
-import WiberNATSProtocol
-import WiberNodeClient
+package import WiberNATSProtocol
 
 /// A fast, single-threaded connection to any NATS server.
 ///
 /// Messages are parsed in the receive buffer and are not copied.
-final class NATSSession {
-    let connection: Connection
+package final class NATSSession {
+    package let connection: Connection
     private var pongs = 0
 
     /// Connects to the first server that answers, and completes the handshake.
     ///
     /// - Throws: ``ClientError``
-    init(_ servers: Servers, name: String) throws {
+    package init(_ servers: Servers, name: String) throws {
         connection = try servers.first { address in
             let connection = try Connection(address)
             let info = try connection.negotiate(with: servers)
@@ -21,17 +20,18 @@ final class NATSSession {
         }
     }
 
-    func send(_ bytes: [UInt8]) throws { try connection.send(bytes) }
+    package func send(_ bytes: [UInt8]) throws { try connection.send(bytes) }
 
     /// Returns once the server has processed everything that was sent.
-    func flush(each body: (NATSDelivery) throws -> Void = { _ in }) throws {
+    package func flush(each body: (NATSDelivery) throws -> Void = { _ in }) throws {
         let before = pongs
         try send(Array("PING\r\n".utf8))
         try receive(until: { self.pongs > before }, each: body)
     }
 
     /// Passes messages to `body` until `isDone` is true, which is checked after each read.
-    func receive(until isDone: () -> Bool, each body: (NATSDelivery) throws -> Void) throws {
+    package func receive(until isDone: () -> Bool, each body: (NATSDelivery) throws -> Void) throws
+    {
         try consume(body)
         while !isDone() {
             try connection.receive()
@@ -40,7 +40,7 @@ final class NATSSession {
     }
 
     /// Waits up to `milliseconds` for input, processes it, and returns whether any arrived.
-    func poll(
+    package func poll(
         milliseconds: Int32,
         each body: (NATSDelivery) throws -> Void = { _ in }
     ) throws -> Bool {

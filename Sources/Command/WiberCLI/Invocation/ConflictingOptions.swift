@@ -8,7 +8,7 @@ struct ConflictingOptions: Error, CustomStringConvertible {
 
     /// Finds the first conflict in arguments that start with the names of a command.
     init?(in arguments: [String], root: any ParsableCommand.Type) {
-        guard arguments.count(where: { $0.hasPrefix("-") }) > 1,
+        guard Self.isPossible(in: arguments),
             let options = CommandOptions(in: arguments, root: root)
         else { return nil }
         var first: [String: (name: String, value: String)] = [:]
@@ -26,6 +26,29 @@ struct ConflictingOptions: Error, CustomStringConvertible {
             return
         }
         return nil
+    }
+
+    /// Rules a conflict out without the definitions of the options, which take long to get.
+    ///
+    /// Two different names can conflict only as a flag and its negation, as `--json` and
+    /// `--output`, or if both have a value. The only other name of `--server` is `-s`.
+    private static func isPossible(in arguments: [String]) -> Bool {
+        var (names, valueCount): ([Substring], Int) = ([], 0)
+        for (position, word) in arguments.enumerated() where word.hasPrefix("-") {
+            let typed = word.prefix { $0 != "=" }
+            let name: Substring =
+                switch typed {
+                case "-s": "--server"
+                case "-o", "--json": "--output"
+                case _: typed
+                }
+            let next = arguments.dropFirst(position + 1).first
+            let hasValue = typed.count < word.count || next?.hasPrefix("--") == false
+            if names.contains(name) { return true }
+            names.append(name)
+            if hasValue, name != "--server" { valueCount += 1 }
+        }
+        return valueCount > 1 || names.count > 1 && names.contains { $0.hasPrefix("--no-") }
     }
 
     /// Returns the setting that an option changes, and its value; `nil` if it can be repeated.

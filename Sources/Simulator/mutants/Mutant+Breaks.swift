@@ -126,6 +126,7 @@ extension Mutant {
             .releasedBeforeRecorded:
             "invariant: MQTT deliveries"
         case .willLostInTakeover: "invariant: Wills"
+        case .deferredChunkNotRead: "invariant: Deferred messages"
         case .originAckedBeforeCommit, .deliveryGapIgnored, .recreatedOriginContinued,
             .recreatedOriginByTime, .standbyConsumes:
             "invariant: Copies between clusters"

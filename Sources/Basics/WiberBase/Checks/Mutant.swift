@@ -395,6 +395,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case releasedBeforeRecorded
     /// A connection that takes a session over forgets the will of the one before.
     case willLostInTakeover
+    /// A linearizable read does not wait for the messages whose commit is deferred.
+    case deferredChunkNotRead
 
     // MARK: Copies between clusters (docs/design/copies.md#external-origins)
 

@@ -27,6 +27,7 @@ package final class CommitQueue: TopicComponent {
     private let readIndex: ReadIndex
     private let commands: CommandRouter
     let unstored: UnstoredMessages
+    let deferred: DeferredChunks
 
     static let outcomeUnknown =
         "The leader changed before it replied, so the message may or may not be stored."
@@ -47,6 +48,7 @@ package final class CommitQueue: TopicComponent {
     init(_ lower: BrokerDependencies) {
         shard = lower.shard
         unstored = UnstoredMessages(shard)
+        deferred = DeferredChunks(lower)
         topics = lower.topics
         log = lower.storage.log
         peers = lower.transport.peers
@@ -135,7 +137,24 @@ package final class CommitQueue: TopicComponent {
     }
 
     /// Returns whether any request waits for a commit in the group.
-    func hasWaiters(_ slot: GroupSlot) -> Bool { !waiters[slot].isEmpty }
+    func hasWaiters(_ slot: GroupSlot) -> Bool {
+        !waiters[slot].isEmpty || deferred.hasMessages(slot)
+    }
+
+    /// Returns whether the open chunk may collect more messages, because nobody waits for it.
+    func mayDeferChunk(_ slot: GroupSlot) -> Bool {
+        deferred.mayStayOpen(slot) && waiters[slot].last?.fence != CommitWaiter.open
+    }
+
+    /// Finishes a chunk whose messages no sender would repeat, before a transfer of leadership.
+    package func finishDeferredChunk(_ slot: GroupSlot) {
+        if deferred.hasMessages(slot) { finishChunk(slot) }
+    }
+
+    /// Completes a read that Raft has confirmed at `index`, once it includes any deferred messages.
+    package func confirmRead(_ context: UInt64, at index: LogIndex, _ slot: GroupSlot) {
+        deferred.confirmRead(context, at: index, slot)
+    }
 
     /// Closes the open chunk, appends it to the log and starts its replication.
     ///
@@ -151,6 +170,7 @@ package final class CommitQueue: TopicComponent {
             lamport: shard.clock.nextLamport
         )
         waiters[slot].closeFences(at: entry.index)
+        deferred.didFinishChunk(at: entry.index, slot)
         consensus.propose(slot, chunk)
     }
 
@@ -158,6 +178,7 @@ package final class CommitQueue: TopicComponent {
 
     /// Answers the waiters whose fences are committed, in order.
     func answerWaiters(_ slot: GroupSlot) {
+        deferred.answerReads(slot)
         while let waiter = waiters[slot].first, waiter.fence <= answerableIndex(slot),
             waiter.round == 0 || waiter.round <= rounds[slot].confirmed
                 || waiter.fence < groups[slot].applied
@@ -176,6 +197,7 @@ package final class CommitQueue: TopicComponent {
     /// entries.
     func failWaiters(_ slot: GroupSlot) {
         defer { reset(slot) }
+        deferred.stopLeading(slot)
         while let waiter = waiters[slot].popFirst() {
             switch waiter.answer {
             case .run(let connection, let ticket, _):
@@ -298,6 +320,7 @@ package final class CommitQueue: TopicComponent {
     package func reset(_ slot: GroupSlot) {
         waiters.store(RingBuffer(), at: slot)
         rounds.store(Rounds(), at: slot)
+        deferred.reset(slot)
     }
 
     var metrics: [Metric] {

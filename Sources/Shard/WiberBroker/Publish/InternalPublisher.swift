@@ -18,7 +18,7 @@ package final class InternalPublisher {
 
     /// The result of an ordered batch.
     package enum BatchOutcome {
-        /// Some first messages are committed.
+        /// Some first messages are committed, or only admitted if the fence defers the commit.
         case stored(StoredBatch)
         /// The leader has refused the fence, and has this epoch.
         case fenced(epoch: UInt64)

@@ -32,13 +32,15 @@ extension PublishAdmission {
         if run.keys.isEmpty { run.keys = Array(repeating: PublishRun.Key(), count: run.count) }
         guard !opened.isAtomic else { return try admitAtomically(run, &context, &outcomes) }
         let listsUnwanted: Bool = envelope.internalID != nil && meta.level >= .release05
-        admitInOrder(run, listsUnwanted: listsUnwanted, &context, &outcomes)
+        let isDeferred: Bool = envelope.internalID.flatMap(Fence.init)?.defersCommit == true
+        admitInOrder(run, listsUnwanted: listsUnwanted, isDeferred: isDeferred, &context, &outcomes)
     }
 
     /// Stores messages up to the first one that fails, whose error counts only if it is the first.
     private func admitInOrder(
         _ run: PublishRun,
         listsUnwanted: Bool,
+        isDeferred: Bool,
         _ context: inout Context,
         _ outcomes: inout PublishOutcomes
     ) {
@@ -61,7 +63,11 @@ extension PublishAdmission {
             stored.count += 1
         }
         guard stored.count > 0 else { return outcomes.append(single) }
-        outcomes.recordStored(stored.last, wantsStamp: false, value: stored.value)
+        guard isDeferred, !groups.withTopic(context.slot, { $0.isBuilderEmpty }) else {
+            return outcomes.recordStored(stored.last, wantsStamp: false, value: stored.value)
+        }
+        commits.deferred.add(stored.count, context.slot)
+        outcomes.recordDeferred(stored.last, value: stored.value)
     }
 
     /// Checks all messages first, and then adds them to one chunk, where nothing can refuse them.

@@ -10,7 +10,7 @@ struct PublishOutcomes {
     ///
     /// A stamp is zero until the commit.
     var runs: [ForwardRun] = []
-    /// The entry that must be committed before the reply, or `nil` if every publish is refused.
+    /// The entry that must be committed before the reply, or `nil` if there is none.
     private(set) var fence: LogIndex?
     /// Whether an outcome describes the topic's present state, which only its true leader knows.
     var isRead = false
@@ -49,6 +49,13 @@ struct PublishOutcomes {
         let stamp = wantsStamp ? LogicalTime.zero : nil
         runs.append(ForwardRun(first: sequence, count: 1, outcome: .stored, stamp: stamp))
         if !value.isEmpty { runs[last + 1].detail = value }
+    }
+
+    /// Records a batch whose reply does not wait for the commit.
+    mutating func recordDeferred(_ sequence: Sequence, value: String) {
+        let earlier: LogIndex? = fence
+        recordStored(sequence, wantsStamp: false, value: value)
+        fence = earlier
     }
 
     mutating func recordDuplicate(of sequence: Sequence, at index: LogIndex, wantsStamp: Bool) {

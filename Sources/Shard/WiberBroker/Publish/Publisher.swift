@@ -41,7 +41,7 @@ package final class Publisher: TopicComponent {
     var outboxes = TypedArray<GroupSlot, Outbox>()
     /// The forwarded batches that have no reply yet, by request token.
     var forwards: [UInt64: OutstandingForward] = [:]
-    /// The groups whose open chunk is finished once the log thread is free.
+    /// The groups whose open chunk is looked at again once the log thread is free.
     private var postponedSlots: [GroupSlot] = []
     var counters = Counters()
     /// The buffers of the last run.
@@ -195,11 +195,11 @@ package final class Publisher: TopicComponent {
     /// Admits or forwards the queued publishes of a group, and finishes its open chunk.
     ///
     /// A small chunk stays open while the log thread is busy
-    /// (docs/design/write-ahead-log.md#finishing-a-chunk).
+    /// (docs/design/write-ahead-log.md#finishing-a-chunk), or while nobody waits for it.
     func flush(_ slot: GroupSlot) {
         if hasQueued(slot) { drainOutbox(slot) }
         guard !groups[slot].topic.isBuilderEmpty else { return }
-        if log.hasLogJob, !disk.isStalled,
+        if log.hasLogJob && !disk.isStalled || commits.mayDeferChunk(slot),
             groups[slot].topic.builderByteCount < Self.smallChunkBytes
         {
             postponedSlots.append(slot)
@@ -226,7 +226,8 @@ package final class Publisher: TopicComponent {
     /// Schedules the finishing of postponed chunks, once the log thread is free or the disk has
     /// stalled.
     ///
-    /// After a stall, the followers can commit the chunks without this node's disk.
+    /// After a stall, the followers can commit the chunks without this node's disk. Every sweep
+    /// calls this too, which ends the deferrals that are due.
     package func resumePostponed() {
         guard !log.hasLogJob || disk.isStalled else { return }
         for slot in postponedSlots { groups.markDirty(slot) }

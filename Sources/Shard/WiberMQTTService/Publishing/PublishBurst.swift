@@ -164,14 +164,15 @@ final class PublishBurst {
         guard message.publish.isRetained else { return }
         // An empty message replaces the retained one, and then expires.
         let lifetime = message.publish.payload.isEmpty ? 1 : Self.lifetime(of: message)
-        let block = message.headers.block(timeToLive: lifetime)
-        add(
-            message,
-            MQTTTopic.retained.prefix + subject,
-            block,
-            id: nil,
-            to: space.store.group(of: .retained)
+        var copy = MQTTStore.Message(
+            subject: MQTTTopic.retained.prefix + subject,
+            headers: message.headers.block(timeToLive: lifetime),
+            payload: message.publish.payload
         )
+        // No later reading would make up for the loss of a will or a deletion.
+        copy.isDeferrable =
+            message.publish.qos == .atMostOnce && order != .will && !copy.payload.isEmpty
+        add(copy, of: message, to: space.store.group(of: .retained))
     }
 
     /// The time after which a stored copy expires, in seconds.

@@ -46,6 +46,8 @@ final class MQTTStore {
         /// Otherwise the clients whose messages have filled an account could not connect to take
         /// them, and one full queue would keep a will from all sessions.
         var isPrivileged = false
+        /// Whether no client waits for the message to be on disk.
+        var isDeferrable = false
     }
 
     /// The time for which a deleted entry or a heartbeat stays visible to other nodes, in seconds.
@@ -251,6 +253,8 @@ final class MQTTStore {
             append(message, to: &batch, slot)
         }
         let sentCount = batch.count
+        var fence: Fence? = fence
+        fence?.defersCommit = messages.prefix(sentCount).allSatisfy(\.isDeferrable)
         context.shard.work.charge(bytes: 512 * sentCount + 2 * batch.byteCount)
         context.publisher.publish(batch, behind: fence, slot) { outcome in
             switch outcome {

@@ -32,7 +32,10 @@ extension ShardCore: ReplicaDelegate {
         if slot == .meta, change.role == .leader { cluster.formation.didBecomeLeader() }
     }
 
-    package func willTransfer(_ slot: GroupSlot) { consumers.willHandOver(slot) }
+    package func willTransfer(_ slot: GroupSlot) {
+        broker.commits.finishDeferredChunk(slot)
+        consumers.willHandOver(slot)
+    }
 
     package func transferEnded(in slot: GroupSlot) {
         // The meta leader decides nothing during a transfer.
@@ -70,7 +73,7 @@ extension ShardCore: ReplicaDelegate {
     }
 
     package func readIndexConfirmed(_ index: LogIndex, context: UInt64, in slot: GroupSlot) {
-        replicas.readIndex.confirmed(slot, context, index)
+        broker.commits.confirmRead(context, at: index, slot)
     }
 
     package func readIndexFailed(context: UInt64, in slot: GroupSlot) {

@@ -121,6 +121,14 @@ final class Device {
         ask(packet(for: publish), world) { outgoing.append(publish) }
     }
 
+    /// Publishes a retained message with QoS 0.
+    func report(_ world: World) -> MQTTChecker.Message {
+        let message = world.checker.mqtt.willReport(self)
+        let start = DevicePacket.bytes(message.topic) + noProperties
+        send(DevicePacket(.publish, flags: 1, start + message.text.utf8), world)
+        return message
+    }
+
     /// Subscribes with QoS 2, or unsubscribes.
     func change(_ channel: MQTTChecker.Channel, isSubscribing: Bool, _ world: World) {
         world.checker.mqtt.willChange(channel, of: self, isSubscribing: isSubscribing)

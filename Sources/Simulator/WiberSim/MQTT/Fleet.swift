@@ -92,6 +92,7 @@ final class Fleet {
         }
         let checker = world.checker.mqtt
         require("retained messages", world) { checker.wrongRetained(at: visitor) }
+        checkDeferred(of: visitor, world)
         for device in devices where !device.profile.isPersistent {
             gone.insert(device.name)
             if device.hasLink { device.leave(world) }
@@ -105,6 +106,38 @@ final class Fleet {
                 world.machines[$0].core?.inspector.view(of: queue)?.messages
             }
             return count == 0 ? nil : "\(queue) keeps \(count ?? 0) messages that no session needs"
+        }
+    }
+
+    /// Checks that a retained message with QoS 0 is committed by itself, and that no read misses it.
+    private func checkDeferred(of device: Device, _ world: World) {
+        let topic = MQTTChecker.retained
+        func term() -> Term? {
+            world.leader(of: topic).flatMap {
+                world.machines[$0].core?.inspector.view(of: topic)?.term
+            }
+        }
+        // An election may lose such a message.
+        guard let first = term() else { return }
+        func report() -> MQTTChecker.Message? {
+            guard device.mayRequest else { return nil }
+            let message = device.report(world)
+            let isRouted = world.run(within: Simulation.recoveryTimeout) {
+                message.holders.contains(device.name)
+            }
+            return isRouted ? message : nil
+        }
+        guard let unread = report() else { return }
+        require("retained messages", world) {
+            let isSolved = unread.holders.contains(topic) || term() != first
+            return isSolved ? nil : "\(unread.label) is delivered, but not committed"
+        }
+        guard let newest = report(), device.mayRequest else { return }
+        device.change(.state, isSubscribing: true, world)
+        require("retained messages", world) {
+            let hasLeft = device.mayRequest && !world.checker.mqtt.isSubscribed(device, to: .state)
+            let isSolved = newest.wasSentAsRetained || hasLeft || term() != first
+            return isSolved ? nil : "a new subscription has missed the retained \(newest.label)"
         }
     }
 

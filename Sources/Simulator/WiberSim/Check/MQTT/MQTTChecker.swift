@@ -39,6 +39,8 @@ final class MQTTChecker {
         var isRequired = true
         /// The devices that got it, and the topics that have committed it.
         var holders: Set<String> = []
+        /// Whether a device got it for a new subscription, with the retain flag.
+        var wasSentAsRetained = false
         /// The machines that have delivered it as a core message, by the name of the device.
         var coreSenders: [String: Set<Int?>] = [:]
         /// The devices that had a confirmed end of their subscription before it was sent.
@@ -178,6 +180,13 @@ final class MQTTChecker {
         )
     }
 
+    /// Returns a retained message with QoS 0, which no device is owed.
+    func willReport(_ device: Device) -> Message {
+        let message = Message(messages.count, of: device.name, on: .state, qos: 0, padding: 0)
+        message.isRequired = false
+        return add(message)
+    }
+
     /// Returns a reading for an HTTP client, which a device gets at most once from each node.
     func willPost() -> Message {
         // The client never repeats a request, so the rules of QoS 2 apply to its topic.
@@ -288,6 +297,7 @@ final class MQTTChecker {
             )
         }
         if message.channel.isRetained { session.retained[message.topic] = message }
+        if isRetained { message.wasSentAsRetained = true }
         guard !isRetained else { return }
         world.statistics.deliveries += 1
         var mayRepeat = message.qos < 2

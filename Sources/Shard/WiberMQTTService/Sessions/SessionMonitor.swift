@@ -55,6 +55,11 @@ final class SessionMonitor {
     var sessionCount: Int { sessions.count }
     var offlineCount: Int { sessions.values.count { $0.holder == nil } }
 
+    /// Whether another node may take a session that this one holds.
+    private var mayBeDisplaced: Bool {
+        !space.leases.isEmpty && context.shard.configuration.hasPeers
+    }
+
     func sweep() {
         var slot = space.store.slot(of: .sessions)
         if let text = space.store.inertText(of: .sessions) {
@@ -73,16 +78,15 @@ final class SessionMonitor {
         guard let slot else { return }
         sendHeartbeatIfDue()
         guard !isReading else { return }
-        // A request would keep the group of an unused topic from becoming quiescent.
+        // A request would keep an idle topic, and with it the node, from becoming quiescent.
         let isCurrent =
-            space.leases.isEmpty && !context.groups[slot].proxiesReads
+            !mayBeDisplaced && !context.groups[slot].proxiesReads
             && context.groups.withTopic(slot) { $0.appliedNextSequence.rawValue } <= position.next
         if isCurrent { didCatchUp() } else { read() }
     }
 
     private func sendHeartbeatIfDue() {
-        let isWatched = !space.leases.isEmpty && context.shard.configuration.hasPeers
-        guard isWatched || watchesOtherNodes, nextHeartbeat <= context.shard.now else { return }
+        guard mayBeDisplaced || watchesOtherNodes, nextHeartbeat <= context.shard.now else { return }
         nextHeartbeat = context.shard.now + Self.heartbeatInterval
         var payload: [UInt8] = []
         payload.appendInteger(context.node)
@@ -107,7 +111,7 @@ final class SessionMonitor {
             guard case .success(let (messages, hasMore)) = result else { return }
             for message in messages { note(message) }
             if hasMore { return read() }
-            if let slot = space.store.slot(of: .sessions), messages.isEmpty, space.leases.isEmpty {
+            if let slot = space.store.slot(of: .sessions), messages.isEmpty, !mayBeDisplaced {
                 skipDeleted(slot)
             }
             didCatchUp()

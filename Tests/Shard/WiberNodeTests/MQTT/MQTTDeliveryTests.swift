@@ -113,6 +113,15 @@ struct MQTTDeliveryTests {
         #expect(harness.mqttBacklog().messages == 0 && reader.payloads == ["long"])
     }
 
+    @Test func `an idle device does not wake up a node without peers`() {
+        let harness = NodeHarness.mqtt(nodes: 1) { $0.hasPeerPorts = false }
+        let device = harness.device("device").subscribe("a", 0)
+        harness.run(for: .seconds(10))
+        let before = harness.turns
+        harness.run(for: .seconds(10))
+        #expect(harness.turns - before <= 20 && device.isConnected)
+    }
+
     @Test func `a message of the largest size follows small ones`() {
         let harness = NodeHarness.mqtt { $0.log = .init() }
         let reader = harness.device("reader", at: 1).subscribe("a")

@@ -26,8 +26,8 @@ final class MQTTContext {
     let counters = MQTTCounters()
     /// Identifies this node until it stops.
     let node: UInt64
-    /// The number of core messages that were offered to MQTT subscribers.
-    var liveMessageCount: UInt64 = 0
+    let liveMessages = LiveMessages()
+    let converter = PublishConverter()
 
     private var window = (end: Instant.zero, lineCount: 0)
 

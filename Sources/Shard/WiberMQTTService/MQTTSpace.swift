@@ -31,6 +31,11 @@ final class MQTTSpace {
         }
     }
 
+    /// The reason why the account takes no publishes in this cluster, if any.
+    var closedText: String? {
+        context.meta.state.roles.isEmpty ? nil : store.inertText(of: .messages)
+    }
+
     /// The checksum that marks a core message whose stored copy reaches this account's sessions.
     ///
     /// It stops being valid when the message moves to another subject, account or cluster.

@@ -205,7 +205,8 @@ extension [UInt8] {
 
     /// Appends a string or binary data, which has at most 65,535 bytes.
     fileprivate mutating func appendField(_ bytes: [UInt8]) {
-        appendBigEndian(UInt16(bytes.count))
+        append(UInt8(bytes.count >> 8))
+        append(UInt8(bytes.count & 0xff))
         self += bytes
     }
 

@@ -80,11 +80,22 @@ package final class RoutedClient {
     /// Counts a publish against the rate limit and in the statistics.
     package func didReceive(bytes: Int) { router.didReceive(1, bytes: bytes, from: client) }
 
-    /// Maps and checks the subjects of a publish, which the adapter delivers in a later turn.
+    /// Maps and checks the subjects of a publish, and delivers it if its new subject `isDue`.
     ///
-    /// The clearance has no reply subject if the client may not use it.
-    package func admit(_ message: NATSPublish) throws(Refusal) -> Clearance {
-        try router.gate.admit(message, from: .client(client), Clearance.init)
+    /// Nobody learns whether a topic has stored such a message. The message loses its reply subject
+    /// if the client may not use it.
+    ///
+    /// - Returns: `nil` if the message is delivered, or else the clearance for a later turn.
+    package func admit(
+        _ message: NATSPublish,
+        deliveringIf isDue: (UnsafeRawBufferPointer) -> Bool
+    ) throws(Refusal) -> Clearance? {
+        let router: NATSRouter = router
+        return try router.gate.admit(message, from: .unanswered(of: client)) { admitted in
+            guard isDue(admitted.subject) else { return Clearance(admitted) }
+            _ = router.dispatch(admitted)
+            return nil
+        }
     }
 
     /// Returns a subject that the mappings may draw for a will, and that the client may not use.

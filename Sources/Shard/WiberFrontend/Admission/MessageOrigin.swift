@@ -83,6 +83,14 @@ struct MessageOrigin {
         return origin
     }
 
+    /// A client's message that is no request, and whose sender does not learn whether it is stored.
+    @inline(__always)
+    static func unanswered(of client: NATSClient) -> Self {
+        var origin = Self.client(client)
+        origin.waiter = .nobody
+        return origin
+    }
+
     static func text(_ session: Session, in space: AccountSpace, waiter: Waiter) -> Self {
         var origin = Self(.text, space, hops: 0)
         (origin.permit, origin.waiter) = (session.permit, waiter)

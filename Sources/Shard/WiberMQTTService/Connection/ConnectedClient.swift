@@ -2,10 +2,17 @@ import WiberBase
 import WiberFrontend
 import WiberMQTT
 import WiberShardContext
-import WiberSubject
 
 /// A client whose CONNECT was accepted, with the rules that its publishes and deliveries share.
 final class ConnectedClient {
+    /// The result of a publish that the client may send.
+    enum Admission {
+        /// The message has reached its subscribers, and is on its way to a topic that captures it.
+        case delivered
+        /// The message has yet to be delivered; `nil` if a mapping discards it.
+        case cleared(Clearance?)
+    }
+
     /// The most topic aliases that the node assigns on one connection.
     private static let aliasMax = 64
 
@@ -40,29 +47,51 @@ final class ConnectedClient {
 
     // MARK: Publishes
 
-    /// Checks a publish, and returns `nil` if a mapping discards it.
-    func admit(_ publish: Publish) throws(MQTTError) -> Clearance? {
-        let subject = try Self.subject(of: publish)
+    /// Checks a publish.
+    ///
+    /// With a header `block`, it also delivers the message, unless that must wait for a SUBSCRIBE.
+    func admit(_ publish: Publish, deliveringWith block: [UInt8]?) throws(MQTTError) -> Admission {
+        let subject = try Self.subject(of: publish, space.context)
         let reply = publish.properties.responseTopic.flatMap(TopicMapping.subject) ?? []
-        let outcome = (subject + reply).withUnsafeBytes { parts in
-            var message = NATSPublish(
-                subject: .init(rebasing: parts.prefix(subject.count)),
-                payload: .init(start: nil, count: 0)
-            )
-            if !reply.isEmpty { message.reply = .init(rebasing: parts.suffix(reply.count)) }
-            return Result { () throws(Refusal) in try client.admit(message) }
+        let outcome = subject.withUnsafeBytes { subject in
+            reply.withUnsafeBytes { reply in
+                (block ?? []).withUnsafeBytes { headers in
+                    publish.payload.withUnsafeBytes { payload in
+                        var message = NATSPublish(subject: subject, payload: payload)
+                        if !reply.isEmpty { message.reply = reply }
+                        if !headers.isEmpty { message.headers = headers }
+                        return admit(message)
+                    }
+                }
+            }
         }
         switch outcome {
-        case .success(let clearance) where !MQTTTopic.isOwn(clearance.subject): return clearance
-        case .failure(.discarded): return nil
+        case .success(nil): return .delivered
+        case .success(let clearance?) where !MQTTTopic.isOwn(clearance.subject):
+            return .cleared(clearance)
+        case .failure(.discarded): return .cleared(nil)
         case .failure(.subject(let mapped)): throw Self.notAuthorized(mapped)
         case .success, .failure: throw Self.notAuthorized(subject)
         }
     }
 
+    private func admit(_ message: NATSPublish) -> Result<Clearance?, Refusal> {
+        let (pending, mayDeliver) = (space.pendingFilters, message.headers != nil)
+        return Result { () throws(Refusal) in
+            try client.admit(message) { subject in
+                mayDeliver && !MQTTTopic.isOwn(subject)
+                    && (pending.isEmpty || !pending.matches(Array(subject)))
+            }
+        }
+    }
+
     /// Throws unless the client may leave this will.
-    static func check(will: Publish, of client: RoutedClient) throws(MQTTError) {
-        let subject = try subject(of: will)
+    static func check(
+        will: Publish,
+        of client: RoutedClient,
+        _ context: MQTTContext
+    ) throws(MQTTError) {
+        let subject = try subject(of: will, context)
         if let denied = client.forbiddenSubject(ofWillOn: subject) { throw notAuthorized(denied) }
     }
 
@@ -72,10 +101,11 @@ final class ConnectedClient {
     }
 
     /// Returns the subject of a publish or a will, if its fields are valid.
-    private static func subject(of publish: Publish) throws(MQTTError) -> [UInt8] {
-        guard let subject = TopicMapping.subject(of: publish.topic),
-            subject.withUnsafeBytes(Subject.isLiteral)
-        else {
+    private static func subject(
+        of publish: Publish,
+        _ context: MQTTContext
+    ) throws(MQTTError) -> [UInt8] {
+        guard let subject = context.converter.subject(of: publish.topic) else {
             throw MQTTError(
                 .invalidTopicName,
                 "A topic name has at most \(TopicMapping.subjectLengthMax) bytes."
@@ -167,7 +197,7 @@ final class ConnectedClient {
         let known = aliasLimit > 0 ? aliases[publish.topic] : nil
         if let known {
             (publish.alias, publish.topic) = (known, [])
-        } else if aliases.count < aliasLimit {
+        } else if aliasLimit > 0, aliases.count < aliasLimit {
             publish.alias = UInt16(aliases.count + 1)
         }
         guard

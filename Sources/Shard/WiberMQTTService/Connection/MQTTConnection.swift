@@ -15,11 +15,18 @@ final class MQTTConnection: ClientCodec {
     static let clientIDLengthMax = 1_024
     private static let connectTimeout = Instant.Span.seconds(10)
 
-    private struct Parts {
+    private final class Parts {
         let peer: ConnectedClient
         let intake: Intake
         let window: SendWindow
         let subscriptions: SubscriptionSet
+
+        init(_ peer: ConnectedClient, _ window: SendWindow, isBridge: Bool) {
+            self.peer = peer
+            self.window = window
+            intake = Intake(peer)
+            subscriptions = SubscriptionSet(peer, window, isBridge: isBridge)
+        }
     }
 
     private enum Stage {
@@ -64,7 +71,9 @@ final class MQTTConnection: ClientCodec {
 
     func perform(_ bytes: UnsafeRawBufferPointer) -> Int {
         var offset = 0
-        let start = context.shard.work.used
+        let work: WorkMeter = context.shard.work
+        let (start, payloadMax) = (work.used, client.payloadMax)
+        var conditions: Intake.Conditions?
         while offset < bytes.count, !client.isClosing {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
             guard !mustWait(forType: rest[0] >> 4) else {
@@ -73,8 +82,8 @@ final class MQTTConnection: ClientCodec {
             }
             guard !client.yields(isPublish: rest[0] >> 4 == 3, since: start) else { return offset }
             do {
-                let sizeMax =
-                    parts == nil ? Self.connectSizeMax : client.payloadMax + Self.overheadMax
+                let parts: Parts? = parts
+                let sizeMax = parts == nil ? Self.connectSizeMax : payloadMax + Self.overheadMax
                 guard
                     let (packet, size) = try PacketReader.next(
                         in: rest,
@@ -83,8 +92,15 @@ final class MQTTConnection: ClientCodec {
                     )
                 else { return offset }
                 offset += size
-                context.shard.work.charge(bytes: 1_024 + 2 * size)
-                try perform(packet)
+                work.charge(bytes: 1_024 + 2 * size)
+                guard case .publish(var publish) = packet, let parts else {
+                    conditions = nil
+                    try perform(packet)
+                    continue
+                }
+                let current = conditions ?? self.conditions(of: parts, payloadMax: payloadMax)
+                conditions = current
+                try parts.intake.accept(&publish, current)
             } catch {
                 if case .awaitingConnect = stage {
                     client.write { $0 += Self.refusal(ofFirstPacket: rest, error) }
@@ -93,6 +109,14 @@ final class MQTTConnection: ClientCodec {
             }
         }
         return bytes.count
+    }
+
+    private func conditions(of parts: Parts, payloadMax: Int) -> Intake.Conditions {
+        Intake.Conditions(
+            payloadMax: payloadMax,
+            isOpen: space.closedText == nil,
+            origin: parts.subscriptions.hasNoLocal ? parts.peer.lease.record.id : nil
+        )
     }
 
     /// Whether a packet of this type must wait for earlier ones.
@@ -113,9 +137,7 @@ final class MQTTConnection: ClientCodec {
         if case .connect(let connect) = packet { return try open(connect) }
         guard let parts else { return }
         switch packet {
-        case .connect: break
-        case .publish(let publish):
-            try parts.intake.accept(publish, hasNoLocal: parts.subscriptions.hasNoLocal)
+        case .connect, .publish: break
         case .acknowledgement(.released, let packetID, _): parts.intake.release(packetID)
         case .acknowledgement(let kind, let packetID, let isFailure):
             try parts.window.receive(kind, packetID, isFailure: isFailure)
@@ -201,7 +223,7 @@ final class MQTTConnection: ClientCodec {
             )
         }
         guard let will = connect.will else { return }
-        do { try ConnectedClient.check(will: will, of: client) } catch {
+        do { try ConnectedClient.check(will: will, of: client, context) } catch {
             guard error.reason == .notAuthorized, context.settings.acknowledgesDeniedPublishes
             else {
                 throw error
@@ -240,12 +262,7 @@ final class MQTTConnection: ClientCodec {
             receiveMax: connect.receiveMax,
             wasInterrupted: outcome.wasInterrupted
         )
-        let parts = Parts(
-            peer: peer,
-            intake: Intake(peer),
-            window: window,
-            subscriptions: SubscriptionSet(peer, window, isBridge: connect.isBridge)
-        )
+        let parts = Parts(peer, window, isBridge: connect.isBridge)
         stage = .open(parts)
         peer.fail = fail
         peer.didFinishWork = didFinishWork
@@ -274,9 +291,9 @@ final class MQTTConnection: ClientCodec {
     ) -> Bool {
         guard let parts else { return false }
         let peer = parts.peer
-        context.shard.work.charge(steps: 8)
-        if cache == nil { context.shard.work.charge(bytes: 16 * (message.headers?.count ?? 0)) }
-        let live = LiveMessage.of(message, cache: &cache, count: &context.liveMessageCount)
+        let converted: Int = cache == nil ? message.headers?.count ?? 0 : 0
+        context.shard.work.charge(bytes: 4 * WorkMeter.step + 16 * converted)
+        let live = context.liveMessages.conversion(of: message, cache: &cache)
         let headers = live.headers
         let receivers = parts.subscriptions.receivers(of: live, on: target, offeredTo: sid)
         guard !receivers.isEmpty, let topic = live.topic,

@@ -41,7 +41,9 @@ final class SubscriptionSet {
     private let isBridge: Bool
     private var usage = Usage()
     /// The subscriptions by the IDs of their core subscriptions.
-    private var bySID: [[UInt8]: Subscription] = [:]
+    private var bySID: [[UInt8]: Subscription] = [:] { didSet { lastOffer = ([], []) } }
+    /// The ID for which the router has last offered a message, and its subscription in a list.
+    private var lastOffer: (sid: [UInt8], alone: [Subscription]) = ([], [])
     private var isConsumerCurrent = false
     /// The number of the last core message that was offered to several subscriptions.
     private var lastMessage: UInt64?
@@ -67,10 +69,12 @@ final class SubscriptionSet {
         on subject: UnsafeRawBufferPointer,
         offeredTo sid: [UInt8]
     ) -> [Subscription] {
-        guard let offered = bySID[sid] else { return [] }
+        if lastOffer.sid != sid { lastOffer = (sid, bySID[sid].map { [$0] } ?? []) }
+        let alone: [Subscription] = lastOffer.alone
+        guard let offered = alone.first else { return [] }
         var matching: [Subscription]
         if offered.share != nil || window.subscriptions.count == 1 {
-            matching = offered.filter.hides(subject) ? [] : [offered]
+            matching = offered.filter.hides(subject) ? [] : alone
         } else {
             guard lastMessage != message.number else { return [] }
             lastMessage = message.number
@@ -78,7 +82,7 @@ final class SubscriptionSet {
             peer.space.context.shard.work.charge(steps: steps)
             matching = found
         }
-        matching.removeAll { peer.skips(message.headers, for: $0) }
+        if hasNoLocal { matching.removeAll { peer.skips(message.headers, for: $0) } }
         guard let tag = message.headers.storedTag, matching.contains(where: \.usesConsumer),
             tag == peer.space.storedTag(for: subject)
         else { return matching }

@@ -1,38 +1,43 @@
 import WiberBase
 import WiberMQTT
+import WiberSubject
 
 /// A core message as MQTT subscribers get it, which is converted once for all of them.
 final class LiveMessage {
+    /// The largest header block that is compared with that of the next message, in bytes.
+    private static let comparedLengthMax = 512
+
     /// Differs from that of every other message on this node.
-    let number: UInt64
+    private(set) var number: UInt64 = 0
     /// `nil` if MQTT cannot name the subject.
-    let topic: [UInt8]?
+    private(set) var topic: [UInt8]?
     /// The headers without any properties.
-    let headers: MessageHeaders
+    private(set) var headers = MessageHeaders()
 
     private var encodedProperties: [UInt8]?
+    /// The subject from which ``topic`` was converted.
+    private var subject: [UInt8] = []
+    /// The block from which the headers and the properties were converted, if ``isBlockKnown``.
+    private var block: [UInt8] = []
+    private var isBlockKnown = false
 
-    private init(_ message: NATSPublish, number: UInt64) {
+    /// Makes this the conversion of another message, and keeps the parts that both have in common.
+    fileprivate func convert(_ message: NATSPublish, number: UInt64) {
         self.number = number
-        topic = TopicMapping.topic(of: message.subject)
-        var headers = MessageHeaders(message.headers, wantsProperties: false)
+        if !subject.withUnsafeBytes({ message.subject.isEqual(to: $0) }) {
+            topic = TopicMapping.topic(of: message.subject)
+            subject.removeAll(keepingCapacity: true)
+            subject.append(contentsOf: message.subject)
+        }
+        let given: UnsafeRawBufferPointer = message.headers ?? .init(start: nil, count: 0)
+        // A reply subject becomes a property.
+        let isComparable: Bool = given.count <= Self.comparedLengthMax && message.reply == nil
+        if isComparable, isBlockKnown, block.withUnsafeBytes({ given.isEqual(to: $0) }) { return }
+        headers = MessageHeaders(message.headers, wantsProperties: false)
         headers.qos = .atMostOnce
-        self.headers = headers
-    }
-
-    /// Returns the conversion that an earlier subscriber has left in `cache`, or else a new one.
-    ///
-    /// `count` is the number of conversions on this node.
-    static func of(
-        _ message: NATSPublish,
-        cache: inout AnyObject?,
-        count: inout UInt64
-    ) -> LiveMessage {
-        if let live = cache as? LiveMessage { return live }
-        count += 1
-        let live = LiveMessage(message, number: count)
-        cache = live
-        return live
+        (encodedProperties, isBlockKnown) = (nil, isComparable)
+        block.removeAll(keepingCapacity: true)
+        if isComparable { block.append(contentsOf: given) }
     }
 
     /// Returns the encoded properties of the same message, for a subscriber with version 5.
@@ -44,5 +49,23 @@ final class LiveMessage {
         let encoded = PacketWriter.encode(properties)
         encodedProperties = encoded
         return encoded
+    }
+}
+
+/// Converts the core messages that are offered to the MQTT subscribers of this node.
+final class LiveMessages {
+    private var count: UInt64 = 0
+    private var last = LiveMessage()
+
+    /// Returns the conversion that an earlier subscriber has left in `cache`, or else a new one.
+    func conversion(of message: NATSPublish, cache: inout AnyObject?) -> LiveMessage {
+        if let cached = cache, let live = cached as? LiveMessage { return live }
+        count += 1
+        // The last conversion is free once the cache of its message has ended.
+        if !isKnownUniquelyReferenced(&last) { last = LiveMessage() }
+        let live: LiveMessage = last
+        live.convert(message, number: count)
+        cache = live
+        return live
     }
 }

@@ -16,7 +16,7 @@ final class IncomingMessage {
     let publish: Publish
     /// `nil` if there is nothing to deliver.
     var clearance: Clearance?
-    var headers = MessageHeaders()
+    var headers: MessageHeaders
     let number: UInt64
     /// Whether the copy for sessions has an ID too, so that it is never stored twice.
     var isUnique: Bool
@@ -49,12 +49,17 @@ final class IncomingMessage {
         self.number = number
         self.clearance = clearance
         (isUnique, isAnswered) = (publish.qos == .exactlyOnce, publish.qos > .atMostOnce)
-        (headers.qos, headers.properties) = (publish.qos, publish.properties)
-        headers.expiresAt = publish.properties.expiry.map {
-            space.context.time + 1_000 * UInt64($0)
-        }
-        if publish.isRetained { headers.retainedSequence = 0 }
+        headers = Self.headers(of: publish, space.context)
         if publish.isRetained || publish.qos > .atMostOnce { headers.id = number }
+    }
+
+    /// Returns the headers that follow from the fields of a publish that arrives now.
+    static func headers(of publish: Publish, _ context: MQTTContext) -> MessageHeaders {
+        var headers = MessageHeaders()
+        (headers.qos, headers.properties) = (publish.qos, publish.properties)
+        headers.expiresAt = publish.properties.expiry.map { context.time + 1_000 * UInt64($0) }
+        if publish.isRetained { headers.retainedSequence = 0 }
+        return headers
     }
 
     /// The subject after the account's mappings; `nil` if there is nothing to deliver.
@@ -96,9 +101,8 @@ final class IncomingMessage {
     /// The reason why no topic may store the message, if a user property asks for a feature.
     ///
     /// MQTT passes such a property on as data, so the topic would silently ignore it.
-    var unsupportedFeature: MQTTError? {
-        guard
-            let property = publish.properties.user.first(where: { Self.features.contains($0.name) })
+    static func unsupportedFeature(of properties: MessageProperties) -> MQTTError? {
+        guard let property = properties.user.first(where: { features.contains($0.name) })
         else { return nil }
         return MQTTError(
             .implementationSpecific,

@@ -5,9 +5,22 @@ import WiberShardContext
 
 /// Takes the publishes of one connection, and acknowledges them in order once they are stored.
 ///
+/// A publish that needs neither an acknowledgement nor a retained copy is delivered at once, unless
+/// earlier ones are still in progress.
+///
 /// A publish with QoS 2 gets its message ID, and a persistent session stores that ID, before the
 /// message itself is stored. Any node then recognizes the publish when the client repeats it.
 final class Intake {
+    /// The facts that all publishes in one piece of input share.
+    struct Conditions {
+        /// In bytes.
+        let payloadMax: Int
+        /// Whether the account takes publishes.
+        let isOpen: Bool
+        /// The session's ID, if one of its subscriptions must skip its own messages.
+        let origin: UInt64?
+    }
+
     /// The highest topic alias that a client may use.
     static let aliasMax: UInt16 = 128
     /// The limits on the publishes that wait for the next burst.
@@ -41,20 +54,46 @@ final class Intake {
 
     // MARK: Packets
 
-    /// Queues a publish; `hasNoLocal` tells whether a subscription of the session must skip it.
-    func accept(_ packet: Publish, hasNoLocal: Bool) throws(MQTTError) {
+    /// Delivers or queues a publish.
+    func accept(_ publish: inout Publish, _ conditions: Conditions) throws(MQTTError) {
         guard !isStopped else { return }
-        let (context, record) = (peer.space.context, peer.lease.record.id)
-        var publish = packet
         try resolveAlias(of: &publish)
-        try checkLimits(of: publish)
+        try checkLimits(of: publish, payloadMax: conditions.payloadMax)
         peer.client.didReceive(bytes: publish.payload.count)
-        context.counters.publishes += 1
+        peer.space.context.counters.publishes += 1
+        let admission: ConnectedClient.Admission
+        do {
+            admission = try peer.admit(publish, deliveringWith: dueBlock(of: publish, conditions))
+        } catch {
+            return queue(publish, .failure(error), origin: conditions.origin)
+        }
+        guard case .cleared(let clearance) = admission else { return }
+        queue(publish, .success(clearance), origin: conditions.origin)
+    }
+
+    /// Returns the header block of a publish that no stage of a burst would store or refuse.
+    private func dueBlock(of publish: Publish, _ conditions: Conditions) -> [UInt8]? {
+        guard publish.qos == .atMostOnce, !publish.isRetained, isIdle, conditions.isOpen,
+            IncomingMessage.unsupportedFeature(of: publish.properties) == nil
+        else { return nil }
+        let context: MQTTContext = peer.space.context
+        var headers: MessageHeaders = IncomingMessage.headers(of: publish, context)
+        headers.origin = conditions.origin
+        let block: [UInt8] = context.converter.block(of: headers)
+        context.shard.work.charge(bytes: 4 * block.count)
+        return block
+    }
+
+    private func queue(
+        _ publish: Publish,
+        _ clearance: Result<Clearance?, MQTTError>,
+        origin: UInt64?
+    ) {
+        let (context, record) = (peer.space.context, peer.lease.record.id)
         let earlier =
             publish.qos == .exactlyOnce ? peer.lease.record.incoming[publish.packetID] : nil
         let hasCopies = publish.qos > .atMostOnce || publish.isRetained
         let number = earlier?.number ?? (hasCopies ? context.shard.random.next() : 0)
-        let clearance = Result { () throws(MQTTError) in try peer.admit(publish) }
         let message = IncomingMessage(
             publish,
             with: try? clearance.get(),
@@ -62,7 +101,7 @@ final class Intake {
             number: number,
             in: peer.space
         )
-        if hasNoLocal { message.headers.origin = record }
+        message.headers.origin = origin
         (message.isRepetition, message.isStored) = (earlier != nil, earlier?.isStored == true)
         if !message.isStored { message.failure = clearance.failure }
         // Before version 5, only the end of the connection can withhold an acknowledgement.
@@ -102,20 +141,20 @@ final class Intake {
         publish.topic = topic
     }
 
-    private func checkLimits(of publish: Publish) throws(MQTTError) {
-        let settings = peer.space.context.settings
-        guard publish.payload.count <= peer.client.payloadMax else {
+    private func checkLimits(of publish: Publish, payloadMax: Int) throws(MQTTError) {
+        guard publish.payload.count <= payloadMax else {
             throw MQTTError(
                 .packetTooLarge,
-                "The payload exceeds max_payload (\(peer.client.payloadMax) bytes)."
+                "The payload exceeds max_payload (\(payloadMax) bytes)."
             )
         }
+        guard publish.qos > .atMostOnce else { return }
+        let settings = peer.space.context.settings
         guard publish.qos < .exactlyOnce || !settings.rejectsQoS2Publish else {
             throw MQTTError(.unsupportedQoS, "This server does not accept QoS 2. Use QoS 1.")
         }
         let incoming = peer.lease.record.incoming
-        guard peer.writer.version == .v5, publish.qos > .atMostOnce,
-            incoming[publish.packetID] == nil,
+        guard peer.writer.version == .v5, incoming[publish.packetID] == nil,
             unacknowledgedCount + incoming.count >= settings.inFlightMax
         else { return }
         throw MQTTError(

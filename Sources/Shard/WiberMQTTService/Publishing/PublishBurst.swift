@@ -1,8 +1,6 @@
 import WiberBase
-import WiberCluster
 import WiberFrontend
 import WiberMQTT
-import WiberMeta
 import WiberReplica
 import WiberShardContext
 
@@ -89,7 +87,7 @@ final class PublishBurst {
         guard let stage = stages.first else { return completion() }
         // In a closed account, no topic captures a message here. A leader that does not know that yet
         // would still queue it, and the client would get an acknowledgement.
-        let refusal = context.meta.state.roles.isEmpty ? nil : space.store.inertText(of: .messages)
+        let refusal = space.closedText
         while position < messages.count, !messages[position].stopsSender {
             let message = messages[position]
             position += 1
@@ -211,7 +209,7 @@ final class PublishBurst {
         toTopics: Bool
     ) {
         guard let clearance = message.clearance else { return }
-        let unsupported = message.unsupportedFeature
+        let unsupported = IncomingMessage.unsupportedFeature(of: message.publish.properties)
         func capture(_ task: TopicWrite) {
             guard toTopics else { return }
             switch task {

@@ -25,8 +25,9 @@ enum MQTTTopic: CaseIterable {
     var prefix: [UInt8] { Self.prefixes[position] }
 
     /// Whether a subject or a pattern is one of those that MQTT clients must not use.
-    static func isOwn(_ subject: [UInt8]) -> Bool {
-        subject.prefix { $0 != UInt8(ascii: ".") }.elementsEqual("$MQTT".utf8)
+    static func isOwn(_ subject: some Collection<UInt8>) -> Bool {
+        subject.first == UInt8(ascii: "$")
+            && subject.prefix { $0 != UInt8(ascii: ".") }.elementsEqual("$MQTT".utf8)
     }
 
     /// The request that creates the topic; without `replicas`, it gains some when the cluster grows.

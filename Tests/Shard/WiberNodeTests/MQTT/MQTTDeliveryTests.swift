@@ -42,12 +42,25 @@ struct MQTTDeliveryTests {
         )
     }
 
-    @Test func `a publish does not overtake a SUBSCRIBE that the node has read before it`() {
+    @Test func `messages with QoS 0 keep their topics, and their order behind a retained one`() {
+        let harness = NodeHarness.mqtt()
+        let (reader, writer) = (harness.device("reader"), harness.device("writer"))
+        reader.subscribe("a/+", 0)
+        let topics = ["a/1", "a/1", "a/2", "a/1", "a/2", "a/2"]
+        for (number, topic) in topics.enumerated() {
+            writer.beginPublishing(topic, "\(number)", qos: 0, retain: number == 3)
+        }
+        #expect(harness.run { reader.payloads == ["0", "1", "2", "3", "4", "5"] })
+        #expect(reader.messages.map(\.topic) == topics)
+    }
+
+    @Test(arguments: [0, 1] as [UInt8])
+    func `a publish does not overtake a SUBSCRIBE that the node has read before it`(qos: UInt8) {
         let harness = NodeHarness.mqtt()
         let (reader, writer) = (harness.device("reader"), harness.device("writer"))
         reader.beginSubscribing("a")
         harness.run(for: .milliseconds(1))
-        writer.publish("a", "1")
+        writer.publish("a", "1", qos: qos)
         #expect(reader.payloads == ["1"])
     }
 

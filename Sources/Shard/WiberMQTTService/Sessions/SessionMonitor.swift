@@ -86,7 +86,9 @@ final class SessionMonitor {
     }
 
     private func sendHeartbeatIfDue() {
-        guard mayBeDisplaced || watchesOtherNodes, nextHeartbeat <= context.shard.now else { return }
+        guard mayBeDisplaced || watchesOtherNodes, nextHeartbeat <= context.shard.now else {
+            return
+        }
         nextHeartbeat = context.shard.now + Self.heartbeatInterval
         var payload: [UInt8] = []
         payload.appendInteger(context.node)

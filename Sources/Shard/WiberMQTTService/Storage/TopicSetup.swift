@@ -15,6 +15,8 @@ final class TopicSetup {
     ///
     /// It replaces another limit only once, so that nodes with different settings do not take turns.
     private var queueUpdate: (topic: GroupID?, isRefused: Bool) = (nil, false)
+    /// The version of the metadata with which the topics were last found to be fit.
+    private var fitVersion: (index: LogIndex, topics: UInt64) = (.zero, 0)
 
     init(_ store: MQTTStore) {
         self.store = store
@@ -32,8 +34,14 @@ final class TopicSetup {
             let text = "MQTT needs JetStream. Enable it for the account \(account)."
             return completion(MQTTError(.serverUnavailable, text))
         }
+        guard fitVersion != version || !waiters.isEmpty else { return completion(nil) }
         waiters.append(completion)
         if waiters.count == 1 { advance(until: store.deadline) }
+    }
+
+    /// Changes with the settings of any topic, and with the role of any account.
+    private var version: (index: LogIndex, topics: UInt64) {
+        (context.groups.meta.visible, context.groups.topicsVersion)
     }
 
     private func settings(of topic: MQTTTopic) -> TopicConfiguration? {
@@ -75,7 +83,10 @@ final class TopicSetup {
         let requests = MQTTTopic.allCases.compactMap { topic in
             request(for: topic).map { (topic, $0) }
         }
-        guard !requests.isEmpty else { return finish(nil) }
+        guard !requests.isEmpty else {
+            fitVersion = version
+            return finish(nil)
+        }
         var (pendingCount, failure): (Int, MQTTError?) = (requests.count, nil)
         for (topic, (endpoint, payload)) in requests {
             store.call(endpoint.path(topic.name), payload, until: deadline) {

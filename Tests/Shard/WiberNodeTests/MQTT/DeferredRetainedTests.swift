@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberLog
 import WiberShardContext
 
 @Suite("MQTT: retained messages with QoS 0")

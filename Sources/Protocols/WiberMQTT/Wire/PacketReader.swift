@@ -47,7 +47,7 @@ public enum PacketReader {
         return (packet, size)
     }
 
-    private static func layout(
+    static func layout(
         of bytes: UnsafeRawBufferPointer
     ) throws(MQTTError) -> (header: Int, body: Int)? {
         var reader = FieldReader(.init(rebasing: bytes.prefix(headerMax).dropFirst()))

@@ -52,6 +52,11 @@ extension Publisher {
         reportUnstored("Too many bytes are waiting for the topic's leader.", slot)
     }
 
+    /// Whether the senders of untracked messages should pause, before the outbox has to drop some.
+    package func isOutboxCrowded(_ slot: GroupSlot) -> Bool {
+        outboxes[slot].byteCount > shard.limits.outboxBytes / 2
+    }
+
     /// Logs a message that the topic at `slot` does not get, because no client can be told.
     package func reportUnstored(_ reason: String, _ slot: GroupSlot) {
         commits.unstored.report(reason, topic: groups[slot].qualifiedName)

@@ -85,15 +85,29 @@ package final class RoutedClient {
     /// Nobody learns whether a topic has stored such a message. The message loses its reply subject
     /// if the client may not use it.
     ///
+    /// If the publish `isRepeated` with other payloads, `nextPayload` returns one at a time, unless
+    /// it exceeds the given length. Each payload that it returns is delivered too.
+    ///
     /// - Returns: `nil` if the message is delivered, or else the clearance for a later turn.
     package func admit(
         _ message: NATSPublish,
+        isRepeated: Bool,
+        nextPayload: (Int) -> UnsafeRawBufferPointer?,
         deliveringIf isDue: (UnsafeRawBufferPointer) -> Bool
     ) throws(Refusal) -> Clearance? {
-        let router: NATSRouter = router
-        return try router.gate.admit(message, from: .unanswered(of: client)) { admitted in
+        let (router, gate): (NATSRouter, MessageGate) = (self.router, self.router.gate)
+        return try gate.admit(message, from: .unanswered(of: client)) { admitted in
             guard isDue(admitted.subject) else { return Clearance(admitted) }
-            _ = router.dispatch(admitted)
+            guard isRepeated else {
+                _ = router.dispatch(admitted)
+                return nil
+            }
+            let origin: MessageOrigin = admitted.origin
+            gate.lend(admitted, from: origin) { run in
+                gate.extend(&run, spelled: message.subject, origin, withPayloads: nextPayload)
+            } to: { run in
+                _ = router.dispatch(run)
+            }
             return nil
         }
     }

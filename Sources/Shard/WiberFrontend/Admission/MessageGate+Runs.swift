@@ -102,6 +102,39 @@ extension MessageGate {
         router.didReceive(run.messages.count - 1, bytes: size, from: client)
     }
 
+    /// Adds publishes that differ from the first only in the payload, which `next` returns.
+    ///
+    /// `spelled` is their subject before any mapping. `next` gets the largest length that fits.
+    func extend(
+        _ run: inout InputRun,
+        spelled: UnsafeRawBufferPointer,
+        _ origin: MessageOrigin,
+        withPayloads next: (Int) -> UnsafeRawBufferPointer?
+    ) {
+        var message: NATSPublish = run.messages[0]
+        let options: PublishOptions = run.options[0]
+        // A permission to reply is used up by each message.
+        guard let client = origin.sender, message.reply == nil,
+            origin.permit?.permissions.responses == nil, isOrdinary(message, options, client),
+            isOrdinary(spelled, client, origin.permit),
+            let found: RunLimits = router.runLimits(spelled, in: client.space),
+            message.payload.count <= found.payload
+        else { return }
+        let most: RunLimits = restrict(found, to: client)
+        let shared: Int = spelled.count + (message.headers?.count ?? 0)
+        var (used, payloads): (Int, Int) = (shared, 0)
+        while run.messages.count < most.count,
+            let payload = next(min(most.payload, most.bytes - used))
+        {
+            message.payload = payload
+            run.append(message, options)
+            used += payload.count + shared
+            payloads += payload.count
+        }
+        router.didReceive(run.messages.count - 1, bytes: payloads, from: client)
+        shard.work.charge(bytes: 2 * used + run.messages.count * WorkMeter.step)
+    }
+
     /// The limits of a client's next run, or `nil` if no publish in `following` can join it.
     @inline(__always)
     private func limits(
@@ -124,6 +157,13 @@ extension MessageGate {
             else { return nil }
             limits = found
         }
+        return restrict(limits, to: client)
+    }
+
+    /// Lowers the limits of a run to those of its publisher.
+    @inline(__always)
+    private func restrict(_ given: RunLimits, to client: NATSClient) -> RunLimits {
+        var limits: RunLimits = given
         let tokens = client.session.share?.tokens(at: shard.now) ?? (messages: .max, bytes: .max)
         let free = shard.limits.clients.requestsPerConnection - client.acknowledgements.count
         // A whole run would take several times as long as an account's slice of a turn.

@@ -238,16 +238,26 @@ final class MessageGate {
         to body: (Admitted) -> Void
     ) {
         guard !following.isEmpty else { return body(first) }
+        var origin: MessageOrigin = first.origin
+        origin.keepsOrder = keepingOrder
+        lend(first, from: origin, extendedBy: { extend(&$0, with: following, origin) }, to: body)
+    }
+
+    /// Lends a client's admitted message, together with those that `extend` has checked and added.
+    func lend(
+        _ first: Admitted,
+        from origin: MessageOrigin,
+        extendedBy extend: (inout InputRun) -> Void,
+        to body: (Admitted) -> Void
+    ) {
         var run: InputRun = exchange(&spareRun, with: InputRun())
         defer {
             run.removeAll()
             spareRun = run
         }
         run.append(first.messages[0], first.options[0])
-        extend(&run, with: following, first.origin)
+        extend(&run)
         guard run.messages.count > 1 else { return body(first) }
-        var origin: MessageOrigin = first.origin
-        origin.keepsOrder = keepingOrder
         run.messages.withUnsafeBufferPointer { messages in
             run.options.withUnsafeBufferPointer {
                 body(Admitted(first, origin: origin, messages: messages, options: $0))

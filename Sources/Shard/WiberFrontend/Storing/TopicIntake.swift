@@ -25,12 +25,14 @@ final class TopicIntake {
     /// Pauses a client that has too many publishes in flight.
     var limitPending: (NATSClient) -> Void = { _ in }
 
+    private unowned let router: NATSRouter
     private let clients: ClientTable
     private let groups: GroupTable
     private let publisher: Publisher
     private let autoCreation: TopicAutoCreation
 
     init(_ lower: FrontendDependencies, _ router: NATSRouter) {
+        self.router = router
         clients = lower.transport.clients
         groups = lower.replicas.groups
         publisher = lower.broker.publisher
@@ -115,9 +117,12 @@ final class TopicIntake {
             write(refusal.map { .refused($0.text) } ?? .store(messages[0], slot))
         case .nobody:
             if let refusal { return publisher.reportUnstored(refusal.text, slot) }
-            var body = Self.body(messages[0], options[0], ownSubject)
-            body.hops = origin.hops ?? 0
-            publisher.publishUntracked(body, slot)
+            for index in messages.indices {
+                var body = Self.body(messages[index], options[index], ownSubject)
+                body.hops = origin.hops ?? 0
+                publisher.publishUntracked(body, slot)
+            }
+            if let sender = origin.sender, publisher.isOutboxCrowded(slot) { router.stall(sender) }
         }
     }
 

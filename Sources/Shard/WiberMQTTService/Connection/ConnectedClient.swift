@@ -50,7 +50,13 @@ final class ConnectedClient {
     /// Checks a publish.
     ///
     /// With a header `block`, it also delivers the message, unless that must wait for a SUBSCRIBE.
-    func admit(_ publish: Publish, deliveringWith block: [UInt8]?) throws(MQTTError) -> Admission {
+    /// Some of its `repeats` may then be delivered with it.
+    func admit(
+        _ publish: Publish,
+        deliveringWith block: [UInt8]?,
+        _ repeats: inout RepeatedPublishes,
+        payloadMax: Int
+    ) throws(MQTTError) -> Admission {
         let subject = try Self.subject(of: publish, space.context)
         let reply = publish.properties.responseTopic.flatMap(TopicMapping.subject) ?? []
         let outcome = subject.withUnsafeBytes { subject in
@@ -60,7 +66,7 @@ final class ConnectedClient {
                         var message = NATSPublish(subject: subject, payload: payload)
                         if !reply.isEmpty { message.reply = reply }
                         if !headers.isEmpty { message.headers = headers }
-                        return admit(message)
+                        return admit(message, &repeats, payloadMax: payloadMax)
                     }
                 }
             }
@@ -75,10 +81,17 @@ final class ConnectedClient {
         }
     }
 
-    private func admit(_ message: NATSPublish) -> Result<Clearance?, Refusal> {
+    private func admit(
+        _ message: NATSPublish,
+        _ repeats: inout RepeatedPublishes,
+        payloadMax: Int
+    ) -> Result<Clearance?, Refusal> {
         let (pending, mayDeliver) = (space.pendingFilters, message.headers != nil)
+        let isRepeated: Bool = mayDeliver && repeats.hasNext
         return Result { () throws(Refusal) in
-            try client.admit(message) { subject in
+            try client.admit(message, isRepeated: isRepeated) { lengthMax in
+                repeats.next(lengthMax: min(lengthMax, payloadMax))
+            } deliveringIf: { subject in
                 mayDeliver && !MQTTTopic.isOwn(subject)
                     && (pending.isEmpty || !pending.matches(Array(subject)))
             }
@@ -137,8 +150,8 @@ final class ConnectedClient {
     // MARK: Deliveries
 
     /// Whether No Local keeps a message from a subscription.
-    func skips(_ headers: MessageHeaders, for subscription: Subscription) -> Bool {
-        subscription.request.isNoLocal && headers.origin == lease.record.id
+    func skips(from origin: UInt64?, for subscription: Subscription) -> Bool {
+        subscription.request.isNoLocal && origin == lease.record.id
     }
 
     /// Returns the PUBLISH for a message without its payload; `nil` if the client must not get it.
@@ -146,24 +159,35 @@ final class ConnectedClient {
     /// Permissions are checked for each message, because they may have changed since it was stored.
     func publish(
         on subject: UnsafeRawBufferPointer,
-        as knownTopic: [UInt8]? = nil,
         _ headers: MessageHeaders,
         for subscriptions: [Subscription]
     ) -> Publish? {
-        guard client.mayReceive(subject, queue: subscriptions.first?.filter.share),
-            let topic = knownTopic ?? TopicMapping.topic(of: subject)
+        guard mayReceive(subject, for: subscriptions), let topic = TopicMapping.topic(of: subject)
         else { return nil }
         var publish = Publish(topic: topic)
         publish.properties = headers.properties
+        let isRetained: Bool = headers.retainedSequence != nil
+        Self.apply(subscriptions, to: &publish, qos: headers.qos, isRetained: isRetained)
+        return publish
+    }
+
+    func mayReceive(_ subject: UnsafeRawBufferPointer, for subscriptions: [Subscription]) -> Bool {
+        !client.isRestricted || client.mayReceive(subject, queue: subscriptions.first?.filter.share)
+    }
+
+    /// Sets the fields that depend on the subscriptions; `qos` and `isRetained` are the publisher's.
+    static func apply(
+        _ subscriptions: [Subscription],
+        to publish: inout Publish,
+        qos: QoS,
+        isRetained: Bool
+    ) {
         for subscription in subscriptions {
             let request = subscription.request
-            publish.qos = max(publish.qos, min(headers.qos, request.qos))
-            if request.keepsRetainFlag, headers.retainedSequence != nil {
-                publish.isRetained = true
-            }
+            publish.qos = max(publish.qos, min(qos, request.qos))
+            if request.keepsRetainFlag, isRetained { publish.isRetained = true }
             if request.identifier > 0 { publish.subscriptionIDs.append(request.identifier) }
         }
-        return publish
     }
 
     /// Writes a stored message, or returns `false` if it is too large for the client.

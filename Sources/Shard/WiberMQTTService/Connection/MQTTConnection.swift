@@ -100,7 +100,9 @@ final class MQTTConnection: ClientCodec {
                 }
                 let current = conditions ?? self.conditions(of: parts, payloadMax: payloadMax)
                 conditions = current
-                try parts.intake.accept(&publish, current)
+                var repeats = RepeatedPublishes(after: publish, size: size, in: rest)
+                try parts.intake.accept(&publish, &repeats, current)
+                offset += repeats.size
             } catch {
                 if case .awaitingConnect = stage {
                     client.write { $0 += Self.refusal(ofFirstPacket: rest, error) }
@@ -294,17 +296,20 @@ final class MQTTConnection: ClientCodec {
         let converted: Int = cache == nil ? message.headers?.count ?? 0 : 0
         context.shard.work.charge(bytes: 4 * WorkMeter.step + 16 * converted)
         let live = context.liveMessages.conversion(of: message, cache: &cache)
-        let headers = live.headers
+        let marks: LiveMessage.Marks = live.marks
         let receivers = parts.subscriptions.receivers(of: live, on: target, offeredTo: sid)
         guard !receivers.isEmpty, let topic = live.topic,
-            var publish = peer.publish(on: message.subject, as: topic, headers, for: receivers)
+            peer.mayReceive(message.subject, for: receivers)
         else { return false }
-        parts.window.retained.noteLive(on: publish.topic, retainedAt: headers.retainedSequence)
+        var publish = Publish(topic: topic)
+        let isRetained: Bool = marks.retainedSequence != nil
+        ConnectedClient.apply(receivers, to: &publish, qos: .atMostOnce, isRetained: isRetained)
+        parts.window.retained.noteLive(on: topic, retainedAt: marks.retainedSequence)
         return peer.writeHead(
             &publish,
             sharing: peer.writer.version == .v5 ? live.properties(of: message) : [],
             payloadLength: message.payload.count,
-            expiresAt: headers.expiresAt,
+            expiresAt: marks.expiresAt,
             into: &output
         )
     }

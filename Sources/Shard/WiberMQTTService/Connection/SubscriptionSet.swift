@@ -82,8 +82,8 @@ final class SubscriptionSet {
             peer.space.context.shard.work.charge(steps: steps)
             matching = found
         }
-        if hasNoLocal { matching.removeAll { peer.skips(message.headers, for: $0) } }
-        guard let tag = message.headers.storedTag, matching.contains(where: \.usesConsumer),
+        if hasNoLocal { matching.removeAll { peer.skips(from: message.marks.origin, for: $0) } }
+        guard let tag = message.marks.storedTag, matching.contains(where: \.usesConsumer),
             tag == peer.space.storedTag(for: subject)
         else { return matching }
         return matching.contains(where: \.isCollected) ? [] : matching.filter { !$0.usesConsumer }

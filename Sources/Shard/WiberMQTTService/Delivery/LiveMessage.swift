@@ -3,23 +3,33 @@ import WiberMQTT
 import WiberSubject
 
 /// A core message as MQTT subscribers get it, which is converted once for all of them.
+///
+/// Every delivery reads its properties, and no access to one of them calls another component.
+/// They therefore skip the dynamic exclusivity check.
 final class LiveMessage {
+    /// The values of ``MessageHeaders`` that each delivery reads, which are cheap to copy.
+    struct Marks {
+        var origin: UInt64?
+        var storedTag: UInt64?
+        var retainedSequence: UInt64?
+        var expiresAt: UInt64?
+    }
+
     /// The largest header block that is compared with that of the next message, in bytes.
     private static let comparedLengthMax = 512
 
     /// Differs from that of every other message on this node.
-    private(set) var number: UInt64 = 0
+    @exclusivity(unchecked) private(set) var number: UInt64 = 0
     /// `nil` if MQTT cannot name the subject.
-    private(set) var topic: [UInt8]?
-    /// The headers without any properties.
-    private(set) var headers = MessageHeaders()
+    @exclusivity(unchecked) private(set) var topic: [UInt8]?
+    @exclusivity(unchecked) private(set) var marks = Marks()
 
-    private var encodedProperties: [UInt8]?
+    @exclusivity(unchecked) private var encodedProperties: [UInt8]?
     /// The subject from which ``topic`` was converted.
-    private var subject: [UInt8] = []
+    @exclusivity(unchecked) private var subject: [UInt8] = []
     /// The block from which the headers and the properties were converted, if ``isBlockKnown``.
-    private var block: [UInt8] = []
-    private var isBlockKnown = false
+    @exclusivity(unchecked) private var block: [UInt8] = []
+    @exclusivity(unchecked) private var isBlockKnown = false
 
     /// Makes this the conversion of another message, and keeps the parts that both have in common.
     fileprivate func convert(_ message: NATSPublish, number: UInt64) {
@@ -33,8 +43,13 @@ final class LiveMessage {
         // A reply subject becomes a property.
         let isComparable: Bool = given.count <= Self.comparedLengthMax && message.reply == nil
         if isComparable, isBlockKnown, block.withUnsafeBytes({ given.isEqual(to: $0) }) { return }
-        headers = MessageHeaders(message.headers, wantsProperties: false)
-        headers.qos = .atMostOnce
+        let headers = MessageHeaders(message.headers, wantsProperties: false)
+        marks = Marks(
+            origin: headers.origin,
+            storedTag: headers.storedTag,
+            retainedSequence: headers.retainedSequence,
+            expiresAt: headers.expiresAt
+        )
         (encodedProperties, isBlockKnown) = (nil, isComparable)
         block.removeAll(keepingCapacity: true)
         if isComparable { block.append(contentsOf: given) }
@@ -54,8 +69,8 @@ final class LiveMessage {
 
 /// Converts the core messages that are offered to the MQTT subscribers of this node.
 final class LiveMessages {
-    private var count: UInt64 = 0
-    private var last = LiveMessage()
+    @exclusivity(unchecked) private var count: UInt64 = 0
+    @exclusivity(unchecked) private var last = LiveMessage()
 
     /// Returns the conversion that an earlier subscriber has left in `cache`, or else a new one.
     func conversion(of message: NATSPublish, cache: inout AnyObject?) -> LiveMessage {

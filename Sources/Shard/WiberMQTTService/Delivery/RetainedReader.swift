@@ -39,7 +39,7 @@ final class RetainedReader {
 
     /// Notes a live message, which an older retained message must not follow.
     func noteLive(on topic: [UInt8], retainedAt sequence: UInt64?) {
-        guard !isEmpty, let sequence, superseded.count < Self.supersededMax else { return }
+        guard let sequence, !isEmpty, superseded.count < Self.supersededMax else { return }
         superseded[topic] = max(sequence, superseded[topic] ?? 0)
     }
 

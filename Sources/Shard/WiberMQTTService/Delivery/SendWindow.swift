@@ -144,7 +144,7 @@ final class SendWindow {
             feed.share.map { ($0.matches(subject) ? [$0] : [], 1) }
             ?? subscriptions.matching(subject)
         matching.removeAll {
-            $0.share == nil && $0.since >= sequence || peer.skips(headers, for: $0)
+            $0.share == nil && $0.since >= sequence || peer.skips(from: headers.origin, for: $0)
         }
         // A subscription with QoS 0 only shares the copy of another one.
         if !matching.contains(where: \.usesConsumer) { matching = [] }

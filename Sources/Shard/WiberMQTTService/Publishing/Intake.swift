@@ -54,16 +54,25 @@ final class Intake {
 
     // MARK: Packets
 
-    /// Delivers or queues a publish.
-    func accept(_ publish: inout Publish, _ conditions: Conditions) throws(MQTTError) {
+    /// Delivers or queues a publish, and takes those of its `repeats` that it has delivered too.
+    func accept(
+        _ publish: inout Publish,
+        _ repeats: inout RepeatedPublishes,
+        _ conditions: Conditions
+    ) throws(MQTTError) {
         guard !isStopped else { return }
         try resolveAlias(of: &publish)
         try checkLimits(of: publish, payloadMax: conditions.payloadMax)
         peer.client.didReceive(bytes: publish.payload.count)
-        peer.space.context.counters.publishes += 1
+        defer { peer.space.context.counters.publishes += UInt64(1 + repeats.count) }
         let admission: ConnectedClient.Admission
         do {
-            admission = try peer.admit(publish, deliveringWith: dueBlock(of: publish, conditions))
+            admission = try peer.admit(
+                publish,
+                deliveringWith: dueBlock(of: publish, conditions),
+                &repeats,
+                payloadMax: conditions.payloadMax
+            )
         } catch {
             return queue(publish, .failure(error), origin: conditions.origin)
         }

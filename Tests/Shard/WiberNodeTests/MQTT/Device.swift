@@ -160,6 +160,13 @@ final class Device {
         harness.run(for: .milliseconds(100))
     }
 
+    /// Sends publishes with QoS 0 in one piece.
+    func publishTogether(_ topic: String, _ payloads: [String]) {
+        let start = Self.text(topic) + noProperties
+        guard let client else { return }
+        harness.send(client, payloads.flatMap { Self.packet(0x30, start + $0.utf8) })
+    }
+
     func acknowledge(_ message: Message) { send(0x40, Self.number(message.packetID)) }
 
     // MARK: Input

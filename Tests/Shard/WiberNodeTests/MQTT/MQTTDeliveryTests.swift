@@ -54,6 +54,18 @@ struct MQTTDeliveryTests {
         #expect(reader.messages.map(\.topic) == topics)
     }
 
+    @Test func `a run with QoS 0 reaches each subscriber and the topic completely`() {
+        let harness = NodeHarness.mqtt(nodes: 1) { $0.log = .init() }
+        let client = harness.connect(to: 0)
+        harness.say(client, "CONNECT {\"verbose\":false}\r\nSUB _INBOX.\(client.name) 1")
+        _ = harness.call(client, "STREAM.CREATE.a", #"{"name":"a","subjects":["a"]}"#)
+        let readers = ["one", "two"].map { harness.device($0).subscribe("a/#", 0) }
+        let payloads = (0..<600).map { String(repeating: "x", count: $0 % 200) + "\($0)" }
+        harness.device("writer").publishTogether("a", payloads)
+        #expect(harness.run { readers.allSatisfy { $0.payloads == payloads } })
+        #expect(harness.run { harness.messages("a", 0).count == payloads.count })
+    }
+
     @Test(arguments: [0, 1] as [UInt8])
     func `a publish does not overtake a SUBSCRIBE that the node has read before it`(qos: UInt8) {
         let harness = NodeHarness.mqtt()

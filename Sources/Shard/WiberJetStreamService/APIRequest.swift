@@ -23,6 +23,8 @@ struct APIRequest {
     ///
     /// In the start of a move task, it is the encoded author.
     var rules: [UInt8]?
+    /// Whether the request comes from an MQTT session, which needs no description of a consumer.
+    var isFenced = false
 
     /// The header block of a successful response, if it has one.
     var responseHeaders: [UInt8]?

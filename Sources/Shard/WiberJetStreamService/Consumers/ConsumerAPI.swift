@@ -322,6 +322,7 @@ final class ConsumerAPI {
                 return completion(false)
             }
             respond(to: request, after: [consumer], topic, completion: completion) { json in
+                guard !request.isFenced else { return }
                 write(consumer, slot, describer.info(slot), explains: explains, into: &json)
                 if let start { json.field("reset_seq", start.rawValue) }
                 guard query?.isForEdit == true else { return }

@@ -280,7 +280,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
             )
         }
         var request = APIRequest(subject, message, in: groups[slot].account)
-        request.horizon = horizon
+        (request.horizon, request.isFenced) = (horizon, sent.fence != nil)
         if request.endpoint.isScheduleRequest {
             let grant = sent.deniedPatterns.map { PublishGrant(encoded: Array($0)) }
             return scheduleAPI.perform(request, with: grant, slot)

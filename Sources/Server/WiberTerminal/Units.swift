@@ -15,6 +15,7 @@ package enum Units {
 
     /// A size in binary units, with at most one decimal: `512 B`, `1.5 KiB`, `1 GiB`.
     package static func bytes(_ bytes: some BinaryInteger) -> String {
+        guard bytes >= 1_024 else { return "\(bytes) B" }
         let units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"]
         var value = Double(bytes)
         var index = 0

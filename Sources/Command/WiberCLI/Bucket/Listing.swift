@@ -1,3 +1,4 @@
+import WiberBase
 import WiberClient
 import WiberJSON
 import WiberManagementAPI
@@ -11,7 +12,12 @@ struct Listing {
     var whenEmpty = ""
 
     /// A time in UTC, without fractions of a second.
-    static func time(_ time: UnixTime) -> String { time.description.prefix(19) + "Z" }
+    static func time(_ time: UnixTime) -> String {
+        var text: [UInt8] = []
+        Timestamp(rawValue: time.nanoseconds).appendRFC3339(to: &text)
+        text[19] = UInt8(ascii: "Z")
+        return String(decoding: text[...19], as: UTF8.self)
+    }
 
     func print(
         _ rows: [[String]],

@@ -136,11 +136,18 @@ extension KeyValueStore {
         includesValues: Bool
     ) async throws -> [KeyValueEntry] {
         let filter = try subject(pattern, allowsWildcards: true)
-        var entries: [[UInt8]: KeyValueEntry] = [:]
+        var entries: [KeyValueEntry] = []
         try await bucket.list(filter, from: .lastPerSubject, headersOnly: !includesValues) {
-            entries[Array($0.subject.utf8)] = entry($0)
+            entries.append(entry($0))
         }
-        return entries.values.sorted { $0.key.precedesInBytes($1.key) }
+        // The sort is stable, so the last entry of a key that was written meanwhile is its newest.
+        entries.sort { $0.key.precedesInBytes($1.key) }
+        return entries.indices.compactMap { index in
+            let isReplaced: Bool =
+                index + 1 < entries.count
+                && entries[index].key.hasSameBytes(as: entries[index + 1].key)
+            return isReplaced ? nil : entries[index]
+        }
     }
 
     private func entry(_ message: TopicMessage) -> KeyValueEntry {

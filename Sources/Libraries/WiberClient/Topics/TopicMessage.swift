@@ -34,14 +34,25 @@ public struct TopicMessage: Sendable {
         guard let replyTo = message.replyTo, replyTo.utf8.starts(with: "$JS.ACK.".utf8),
             replyTo.utf8.count <= Subjects.lineLengthMax
         else { return nil }
-        let tokens = replyTo.utf8.split(separator: UInt8(ascii: "."))
-        let numbers = tokens.dropFirst(tokens.count == 9 ? 4 : 6).prefix(5)
-            .compactMap { UInt64(Substring($0)) }
+        let numbers: [UInt64] = Self.numbers(in: replyTo)
         guard numbers.count == 5 else { return nil }
         (self.message, self.consumer, topic) = (message, consumer, consumer.topic.name)
         (deliveryCount, sequence, consumerSequence) = (numbers[0], numbers[1], numbers[2])
         (time, pending) = (UnixTime(nanoseconds: numbers[3]), numbers[4])
         noteReceived(by: consumer.topic.jetStream.client)
+    }
+
+    /// Returns those of a reply subject's five numbers that are valid.
+    private static func numbers(in subject: String) -> [UInt64] {
+        var subject: String = subject
+        return subject.withUTF8 { bytes in
+            let tokens: [Slice<UnsafeBufferPointer<UInt8>>] = bytes.split(
+                separator: UInt8(ascii: ".")
+            )
+            return tokens.dropFirst(tokens.count == 9 ? 4 : 6).prefix(5).compactMap {
+                UInt64(String(decoding: UnsafeBufferPointer(rebasing: $0), as: UTF8.self))
+            }
+        }
     }
 
     /// The subject that the message was published to.

@@ -310,6 +310,8 @@ final class AppConnection: ClientCodec {
 
     func didStore(_ run: StoredRun) { exchange?.didStore(run) }
 
+    func didSendOutput() { exchange?.stream?.didSendOutput() }
+
     func end(_ notice: CloseNotice, into output: inout [UInt8]) {
         if let exchange = exchange.take() {
             exchange.abort(Problem(notice, during: exchange.head), into: &output)

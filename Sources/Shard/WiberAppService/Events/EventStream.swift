@@ -35,6 +35,8 @@ final class EventStream {
     var selection: SubscriptionID?
     /// The next sequence to consider.
     private(set) var position = Sequence.zero
+    /// Whether the feed has passed over the stream because it ``isCongested``.
+    var awaitsOutput = false
     /// Whether the client has left, or the stream has failed.
     var isOver: Bool { exchange.isOver }
 
@@ -185,6 +187,13 @@ final class EventStream {
 
     /// Whether the client cannot take more events now.
     var isCongested: Bool { client.isCongested }
+
+    /// Lets the feed go on, if it has waited for this client.
+    func didSendOutput() {
+        guard awaitsOutput else { return }
+        awaitsOutput = false
+        feed?.wake()
+    }
 
     /// Sends the events of a page, unless it starts after the stream's position.
     func serve(_ page: Page) {

@@ -72,7 +72,7 @@ final class TopicFeed {
         wake()
     }
 
-    private func wake() {
+    func wake() {
         guard !wakeUps.isQueued else { return }
         wakeUps.isQueued = true
         context.steps.add(for: account) { [self] in
@@ -201,21 +201,21 @@ final class TopicFeed {
 
     /// Starts reads for the streams that are behind, in turn.
     private func catchUp(_ slot: GroupSlot) {
-        var isWaiting = false
         for _ in streams.indices {
             nextLagging = (nextLagging + 1) % streams.count
             let stream = streams[nextLagging]
             guard stream.position < end, !reads.contains(stream.position) else { continue }
-            // The end of a read wakes the feed, but a client that reads on causes no event.
-            isWaiting = true
-            guard !stream.isCongested else { continue }
+            stream.awaitsOutput = stream.isCongested
+            guard !stream.awaitsOutput else { continue }
             guard pausedUntil.catchUp <= context.shard.now,
                 reads.count(where: { $0 != .zero && $0 != waitingRead }) < Self.catchUpReadsMax,
                 context.feeds.beginRead(in: account)
-            else { break }
+            else {
+                // Neither the end of a pause nor that of another topic's read wakes this feed.
+                return wake(after: .milliseconds(20))
+            }
             read(slot, from: stream.position)
         }
-        if isWaiting { wake(after: .milliseconds(20)) }
     }
 
     private func read(_ slot: GroupSlot, from start: Sequence) {

@@ -27,6 +27,9 @@ package protocol ClientCodec: AnyObject {
     /// Takes the outcome of messages from ``RoutedClient/store(_:)``, and calls no other component.
     func didStore(_ run: StoredRun)
 
+    /// Notes that all output has gone to a socket with space, and calls no other component.
+    func didSendOutput()
+
     /// Writes the last bytes of a connection that is ending, and is called once.
     ///
     /// It must call no other component either.
@@ -42,6 +45,7 @@ package protocol ClientCodec: AnyObject {
 extension ClientCodec {
     package var server: (any ServerCodec)? { nil }
     package func didStore(_ run: StoredRun) {}
+    package func didSendOutput() {}
 }
 
 /// The shared outcome of consecutive publishes of a ``RoutedClient`` to one topic.

@@ -329,6 +329,7 @@ final class NATSFrontend {
         } else {
             client.output.compact()
         }
+        if client.unwritableSince == nil { client.codec?.didSendOutput() }
         guard client.hasInputEnded, !client.isHeld else { return }
         let isDone = client.output.isEmpty && client.acknowledgements.isEmpty
         if isDone { router.close(client, .clientClosed) }

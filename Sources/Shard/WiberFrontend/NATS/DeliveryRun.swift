@@ -54,6 +54,28 @@ struct DeliveryRun {
         return true
     }
 
+    /// Writes the further messages of a run of publishes, for which `encoder` was made.
+    @inline(__always)
+    mutating func append(
+        _ messages: UnsafeBufferPointer<NATSPublish>,
+        by target: UnsafeRawBufferPointer,
+        _ encoder: RunEncoder?,
+        _ router: NATSRouter
+    ) {
+        guard let encoder, codec == nil, permit == nil else {
+            for message in messages {
+                var next: FanOut = FanOut(message, by: target)
+                _ = append(&next, router)
+            }
+            return
+        }
+        let text: [UInt8] = encoder.encoded(sid: sid, hasHeaders: hasHeaders)
+        text.withUnsafeBytes { client.output.tail.appendBytes($0) }
+        count += messages.count
+        bytes.carried += encoder.size.carried
+        bytes.copied += encoder.size.own + messages.count * sid.count
+    }
+
     /// Counts the messages, and slows down their sender or disconnects the client if it is behind.
     func end(from sender: NATSClient?, _ router: NATSRouter) {
         guard count > 0 else { return router.limitCopies(for: client) }

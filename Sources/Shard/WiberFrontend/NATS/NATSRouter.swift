@@ -133,13 +133,14 @@ package final class NATSRouter {
         var (routing, isRemote, hasOthers) = (Routing(), false, false)
         var fanOut = fanOut(run[0], by: subject, matches)
         let rest = UnsafeBufferPointer(rebasing: run[1...])
+        let encoder: RunEncoder? = RunEncoder.make(rest, among: matches.plain.count)
         // An import takes a message out of the account that its connection joins.
         let source = sender?.leaf.flatMap { $0.client.space === space ? $0 : nil }
         let origin = source?.origin
         for id in matches.plain {
             switch hub[id]?.target {
             case .client:
-                if deliver(&fanOut, then: rest, to: id, from: sender, trace) {
+                if deliver(&fanOut, then: rest, with: encoder, to: id, from: sender, trace) {
                     routing.hasReceiver = true
                 }
             case .leaf(let link):
@@ -319,6 +320,7 @@ package final class NATSRouter {
     private func deliver(
         _ fanOut: inout FanOut,
         then rest: UnsafeBufferPointer<NATSPublish> = .init(start: nil, count: 0),
+        with encoder: RunEncoder? = nil,
         to id: SubscriptionID,
         from sender: NATSClient?,
         _ trace: MessageTrace?
@@ -329,10 +331,7 @@ package final class NATSRouter {
         }
         guard var run = DeliveryRun(id, from: sender, self) else { return false }
         let isAccepted = run.append(&fanOut, self)
-        for message in rest {
-            var next = FanOut(message, by: fanOut.target)
-            _ = run.append(&next, self)
-        }
+        run.append(rest, by: fanOut.target, encoder, self)
         run.end(from: sender, self)
         return isAccepted
     }

@@ -142,6 +142,34 @@ struct NATSTests {
         #expect(readers.allSatisfy { $0.messages == expected })
     }
 
+    @Test func `each subscriber of a run gets its own ID, and headers only if it takes them`() {
+        let harness = harness()
+        let kinds: [(sid: String, hasHeaders: Bool)] = [
+            ("1", true), ("1", true), ("1", false), ("22", false), ("1", true)
+        ]
+        let readers = kinds.map { kind in
+            let reader = harness.connect(to: 0)
+            let login = "CONNECT {\"headers\":\(kind.hasHeaders),\"verbose\":false}"
+            harness.send(reader, Array("\(login)\r\nSUB crowd \(kind.sid)\r\n".utf8))
+            return reader
+        }
+        let writer = harness.connect(to: 0)
+        harness.send(writer, Array("CONNECT {\"headers\":true,\"verbose\":false}\r\n".utf8))
+        harness.run(for: .milliseconds(100))
+        for reader in readers { reader.rawInput = [] }
+        let block = "NATS/1.0\r\nA: b\r\n\r\n"
+        let burst = (0..<5).map { "HPUB crowd 18 19\r\n\(block)\($0)\r\n" }.joined()
+        harness.send(writer, Array(burst.utf8))
+        harness.run(for: .milliseconds(100))
+        for (reader, kind) in zip(readers, kinds) {
+            let head =
+                kind.hasHeaders
+                ? "HMSG crowd \(kind.sid) 18 19\r\n\(block)" : "MSG crowd \(kind.sid) 1\r\n"
+            let expected = (0..<5).map { "\(head)\($0)\r\n" }.joined()
+            #expect(reader.rawInput == Array(expected.utf8))
+        }
+    }
+
     @Test func `the fan-out of text protocol publishes is written in parts`() throws {
         let harness = harness()
         let reader = harness.connect(to: 0)

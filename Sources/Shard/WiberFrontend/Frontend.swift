@@ -271,9 +271,7 @@ package final class Frontend {
     package var nextDeadline: Instant { sessions.input.nextDeadline }
 
     /// Whether so much output is waiting that the turn should end before more input is taken.
-    package var hasMuchToSend: Bool {
-        router.hub.pendingBytes >= 256 << 10 || sessions.clientMemory.isExceeded
-    }
+    package var hasMuchToSend: Bool { router.hub.hasMuchToSend || sessions.clientMemory.isExceeded }
 
     /// Marks every client for ``flushSessions()``, which resumes requests that were waiting.
     package func touchAll() { for connection in sessions.connections { clients.touch(connection) } }

@@ -2,16 +2,13 @@ import Glibc
 public import WiberLog
 
 extension PosixDisk {
-    /// The most arrays in one call, each of which takes a level of recursion.
-    private static let partsMax = 64
-
     /// Writes with `pwritev`, so that the arrays need not be joined first.
     public func write(_ path: String, at offset: Int, parts: [[UInt8]]) throws(DiskError) {
         let isBulk = Self.isBulk(path, count: parts.reduce(0) { $0 + $1.count })
         var (rest, start) = (parts[...], offset)
         while let first = rest.first {
             var (count, length) = (1, first.count)
-            for part in rest.prefix(Self.partsMax).dropFirst() {
+            for part in rest.prefix(ArraySlice<[UInt8]>.vectorsMax).dropFirst() {
                 guard length + part.count <= Self.bulkPieceBytes else { break }
                 count += 1
                 length += part.count
@@ -33,20 +30,9 @@ extension PosixDisk {
         isBulk: Bool
     ) throws(DiskError) {
         let file = try open(path, flags: O_RDWR)
-        var vectors: [iovec] = []
-        vectors.reserveCapacity(parts.count)
-        // An array lends its bytes only inside a closure.
-        func lend(from index: Int) -> Int {
-            guard index < parts.endIndex else {
-                return pwritev(file.descriptor, vectors, Int32(parts.count), range.lowerBound)
-            }
-            return parts[index].withUnsafeBytes { bytes in
-                let start = UnsafeMutableRawPointer(mutating: bytes.baseAddress)
-                vectors.append(iovec(iov_base: start, iov_len: bytes.count))
-                return lend(from: index + 1)
-            }
+        let result: Int = calls.track("write", path) {
+            parts.withVectors { pwritev(file.descriptor, $0, Int32($0.count), range.lowerBound) }
         }
-        let result = calls.track("write", path) { lend(from: parts.startIndex) }
         guard result >= 0 || errno == EINTR else { throw failure("write", path) }
         guard result != 0 || range.isEmpty else { throw failure("write", path, EIO) }
         let written = max(0, result)

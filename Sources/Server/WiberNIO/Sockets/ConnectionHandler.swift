@@ -21,6 +21,19 @@ final class ConnectionHandler: ChannelInboundHandler {
         var isClientLike: Bool { self == .client || self == .hub }
     }
 
+    /// A write that waits for the flush.
+    private enum Piece {
+        case own([UInt8])
+        case shared(SharedBytes)
+
+        var bytes: [UInt8] {
+            switch self {
+            case .own(let bytes): bytes
+            case .shared(let payload): payload.bytes
+            }
+        }
+    }
+
     /// How long a client may take to close its side once it has all replies.
     static let lingerTime = TimeAmount.seconds(2)
     /// How long a client may take to read its pending output when the connection closes.
@@ -64,8 +77,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     private var progress: SendProgress?
     /// `nil` if all output must pass through the pipeline.
     private var direct: DirectWriter?
-    /// The only write since the last flush, which the channel has not seen.
-    private var held: [UInt8]?
+    /// The writes since the last flush, which the channel has not seen.
+    private var held: [Piece] = []
 
     init(
         host: any SocketOwner,
@@ -203,23 +216,42 @@ final class ConnectionHandler: ChannelInboundHandler {
     func heldInputChanged(by bytes: Int) { meter?.hold(bytes) }
 
     /// Writes without a flush.
-    func write(_ bytes: [UInt8]) {
-        guard !isClosing else { return }
-        if isUnflushed {
-            queueHeld()
-            queue(bytes[...])
-        } else {
-            held = bytes
+    func write(_ bytes: [UInt8]) { if !isClosing { held.append(.own(bytes)) } }
+
+    /// Writes a payload that other connections get too, without a flush.
+    func write(_ payload: SharedBytes) { if !isClosing { held.append(.shared(payload)) } }
+
+    /// Passes the held writes to the channel, except for the first bytes, which have been `sent`.
+    ///
+    /// - Returns: Whether the channel has got anything.
+    @discardableResult
+    private func queueHeld(after sent: Int = 0) -> Bool {
+        guard !held.isEmpty else { return false }
+        var pieces: [Piece] = exchange(&held, with: [])
+        var skipped: Int = sent
+        for piece in pieces {
+            let count: Int = piece.bytes.count
+            if skipped < count { queue(piece, from: max(0, skipped)) }
+            skipped -= count
         }
+        // Most turns have one write, which then needs no allocation.
+        pieces.removeAll(keepingCapacity: pieces.count == 1)
+        if held.isEmpty { held = pieces }
+        return skipped < 0
     }
 
-    private func queueHeld() {
-        if let bytes = held.take() { queue(bytes[...]) }
-    }
-
-    private func queue(_ bytes: ArraySlice<UInt8>) {
-        queue(ByteBuffer(bytes: bytes))
-        meter?.add(bytes.count)
+    private func queue(_ piece: Piece, from offset: Int) {
+        switch piece {
+        case .own(let bytes):
+            queue(ByteBuffer(bytes: bytes[offset...]))
+            meter?.add(bytes.count - offset)
+        case .shared(let payload):
+            let shared: SharedBuffer = host.sockets.buffers.buffer(of: payload)
+            var rest: ByteBuffer = shared.buffer
+            rest.moveReaderIndex(forwardBy: offset)
+            queue(rest)
+            meter?.add(shared)
+        }
     }
 
     private func queue(_ buffer: ByteBuffer) {
@@ -227,14 +259,6 @@ final class ConnectionHandler: ChannelInboundHandler {
         direct?.didQueue()
         channel.write(buffer, promise: nil)
         progress?.didWrite(buffer.readableBytes, to: channel)
-    }
-
-    /// Writes a buffer that other connections get too, without a flush.
-    func write(_ shared: SharedBuffer) {
-        guard !isClosing else { return }
-        queueHeld()
-        queue(shared.buffer)
-        meter?.add(shared)
     }
 
     /// Notes the buffer into which the socket has read.
@@ -263,12 +287,9 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func flush() {
         isUnflushed = false
-        if let bytes = held.take() {
-            let sent = direct?.send(bytes) ?? 0
-            guard sent < bytes.count else { return }
-            queue(bytes[sent...])
-        }
-        guard let channel else { return }
+        let sent: Int? =
+            held.count == 1 ? direct?.send(held[0].bytes) : direct?.send(parts: held.map(\.bytes))
+        guard held.isEmpty || queueHeld(after: sent ?? 0), let channel else { return }
         channel.flush()
         meter?.flushed(channel)
     }

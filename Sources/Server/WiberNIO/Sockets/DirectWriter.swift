@@ -23,14 +23,31 @@ struct DirectWriter {
     mutating func didQueue() { mayHaveQueue = true }
 
     /// Returns the number of bytes that the socket has taken; the caller must queue the rest.
-    mutating func send(_ bytes: [UInt8]) -> Int {
+    mutating func send(_ bytes: [UInt8]) -> Int { send { write($0, bytes, bytes.count) } }
+
+    /// Like ``send(_:)`` for consecutive arrays, which share their system calls.
+    mutating func send(parts: [[UInt8]]) -> Int {
+        var (rest, sent): (ArraySlice<[UInt8]>, Int) = (parts[...], 0)
+        while !rest.isEmpty {
+            let some: ArraySlice<[UInt8]> = rest.prefix(ArraySlice<[UInt8]>.vectorsMax)
+            let count: Int = send { socket in
+                some.withVectors { writev(socket, $0, Int32($0.count)) }
+            }
+            sent += count
+            guard count == some.reduce(0, { $0 + $1.count }) else { break }
+            rest = rest.dropFirst(some.count)
+        }
+        return sent
+    }
+
+    private mutating func send(by write: (NIOBSDSocket.Handle) -> Int) -> Int {
         if mayHaveQueue {
             let queued = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
             guard queued == 0 else { return 0 }
             mayHaveQueue = false
         }
         // This throws once the channel is closed, so a reused descriptor is never written to.
-        let count = try? socket.withUnsafeTransport { write($0, bytes, bytes.count) }
+        let count = try? socket.withUnsafeTransport { write($0) }
         return max(0, count ?? 0)
     }
 }

@@ -99,7 +99,7 @@ final class SocketLoop: @unchecked Sendable {
     /// The caller must keep `payload` until ``flush()``.
     func write(_ payload: SharedBytes, to connection: ConnectionID) {
         guard let handler = connections[connection] else { return }
-        handler.write(buffers.buffer(of: payload))
+        handler.write(payload)
         markUnflushed(handler)
     }
 
@@ -112,8 +112,8 @@ final class SocketLoop: @unchecked Sendable {
     /// Sends the small writes, with one system call for each connection.
     func flush() {
         guard !unflushed.isEmpty else { return }
-        buffers.endTurn()
         for handler in unflushed { handler.flush() }
+        buffers.endTurn()
         unflushed.removeAll(keepingCapacity: true)
     }
 

@@ -287,6 +287,7 @@ final class NATSFrontend {
     /// turn, or for the I/O threads, the remaining clients come first in the next one.
     func flush() {
         router.hub.pendingBytes = 0
+        router.hub.pendingSharedBytes = 0
         announcer.announce()
         guard !router.hub.touched.isEmpty else { return }
         let touched = router.hub.touched

@@ -55,6 +55,8 @@ struct NATSHub {
 
     /// An estimate of the output that this turn has produced for clients, in bytes.
     var pendingBytes = 0
+    /// The part of ``pendingBytes`` that refers to shared payloads.
+    var pendingSharedBytes: Int = 0
     /// Whether the last turn could not write the output of all clients.
     var hasPostponedOutput = false
 
@@ -98,6 +100,17 @@ struct NATSHub {
         guard !client.isTouched else { return }
         client.isTouched = true
         touched.append(client)
+    }
+
+    /// Whether the output should be written before more input is taken.
+    ///
+    /// Copies leave early, while they are in the processor's cache. Shared payloads take no further
+    /// memory, so they wait until each write is worth its system call.
+    var hasMuchToSend: Bool {
+        let much: Int = 256 << 10
+        guard pendingBytes >= much else { return false }
+        return pendingBytes - pendingSharedBytes >= much
+            || pendingBytes >= min(touched.count * much, 2 * work.budget)
     }
 
     /// Whether a client has a publish that is not answered yet.

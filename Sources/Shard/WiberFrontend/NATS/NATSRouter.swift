@@ -375,6 +375,7 @@ package final class NATSRouter {
         client.bytesOut &+= UInt64(bytes)
         sessions.counters.countSent(count, bytes: bytes)
         hub.pendingBytes += max(copied, bytes + 64 * count)
+        if bytes > copied { hub.pendingSharedBytes += bytes - copied }
         shard.work.charge(bytes: copied)
         guard !client.isTouched else { return }
         hub.touch(client)

@@ -48,6 +48,20 @@ struct DirectWriterTests {
         #expect(counts[1] == 0)
     }
 
+    @Test func `writes many arrays in order, and stops when the socket is full`() async throws {
+        let short: [[UInt8]] = (0..<150).map { [UInt8($0)] }
+        let long = [UInt8](repeating: 1, count: 16 << 20)
+        let results = try await withChannel { _, writer, other in
+            let count = writer.send(parts: short + [long] + short)
+            var bytes = [UInt8](repeating: 0, count: 150)
+            let length = recv(other, &bytes, 150, Int32(MSG_WAITALL))
+            return [count] + bytes.prefix(length).map(Int.init)
+        }
+        let numbers = try #require(results)
+        #expect((151..<long.count).contains(numbers[0]))
+        #expect(numbers.dropFirst().elementsEqual(0..<150))
+    }
+
     @Test func `writes nothing after the channel has closed`() async throws {
         let counts = try await withChannel { channel, writer, _ in
             let first = writer.send([1])

@@ -170,6 +170,24 @@ struct NATSTests {
         }
     }
 
+    @Test func `shared payloads end a turn only once they fill the writes`() throws {
+        let harness = harness()
+        let clients = (0...20).map { _ in harness.connect(to: 0) }
+        for reader in clients.dropFirst() {
+            harness.send(reader, Array("CONNECT {}\r\nSUB crowd 1\r\n".utf8))
+        }
+        harness.send(clients[0], Array("CONNECT {}\r\n".utf8))
+        harness.run(for: .milliseconds(100))
+        let core = try #require(harness.machines[0].core)
+        let publish = Array("PUB crowd 32768\r\n\(String(repeating: "x", count: 32_768))\r\n".utf8)
+        let isDue = (0..<9).map { _ in
+            publish.withUnsafeBytes { core.receive(clients[0].connection, $0, at: harness.time(0)) }
+            return core.hasMuchToSend
+        }
+        #expect(isDue.prefix(7).allSatisfy { !$0 })
+        #expect(isDue[8])
+    }
+
     @Test func `the fan-out of text protocol publishes is written in parts`() throws {
         let harness = harness()
         let reader = harness.connect(to: 0)

@@ -2,12 +2,23 @@ public import WiberBase
 
 /// Writes JSON (RFC 8259) without Foundation.
 public struct JSONWriter: Sendable {
+    /// Growing from nothing would take four allocations for a short object.
+    private static let firstCapacity: Int = 120
+
     /// The output so far.
     public private(set) var bytes: [UInt8] = []
     private var needsComma = false
 
     /// Creates an empty writer.
     public init() {}
+
+    /// Appends an object to other output, without a buffer of its own.
+    public static func appendObject(to output: inout [UInt8], _ body: (inout JSONWriter) -> Void) {
+        var writer: JSONWriter = JSONWriter()
+        swap(&writer.bytes, &output)
+        writer.object(body)
+        swap(&writer.bytes, &output)
+    }
 
     /// Writes an object, as a value.
     public mutating func object(_ body: (inout JSONWriter) -> Void) {
@@ -168,13 +179,7 @@ public struct JSONWriter: Sendable {
     }
 
     /// Writes a string value from bytes, which must be valid UTF-8.
-    public mutating func string(_ text: UnsafeRawBufferPointer) {
-        value { writer in
-            writer.bytes.append(UInt8(ascii: "\""))
-            writer.escape(text)
-            writer.bytes.append(UInt8(ascii: "\""))
-        }
-    }
+    public mutating func string(_ text: UnsafeRawBufferPointer) { quote(text, isKey: false) }
 
     /// Writes binary data as a base64 field (RFC 4648).
     public mutating func field(_ name: String, base64 data: UnsafeRawBufferPointer) {
@@ -188,17 +193,12 @@ public struct JSONWriter: Sendable {
 
     /// Writes a field's name; the caller must write its value next.
     public mutating func key(_ name: String) {
-        string(name)
-        bytes.append(UInt8(ascii: ":"))
-        needsComma = false
+        var name: String = name
+        name.withUTF8 { quote(UnsafeRawBufferPointer($0), isKey: true) }
     }
 
     /// Writes a field's name from bytes, which must be valid UTF-8.
-    public mutating func key(_ name: UnsafeRawBufferPointer) {
-        string(name)
-        bytes.append(UInt8(ascii: ":"))
-        needsComma = false
-    }
+    public mutating func key(_ name: UnsafeRawBufferPointer) { quote(name, isKey: true) }
 
     private mutating func raw(_ text: StaticString) { value { $0.bytes.appendLiteral(text) } }
 
@@ -206,11 +206,33 @@ public struct JSONWriter: Sendable {
         if needsComma {
             bytes.append(UInt8(ascii: ","))
         } else if bytes.isEmpty {
-            // Growing from nothing would take four allocations for a short object.
-            bytes.reserveCapacity(120)
+            bytes.reserveCapacity(Self.firstCapacity)
         }
         body(&self)
         needsComma = true
+    }
+
+    /// Writes a string with its punctuation, in one append unless it needs an escape.
+    private mutating func quote(_ text: UnsafeRawBufferPointer, isKey: Bool) {
+        if bytes.isEmpty { bytes.reserveCapacity(Self.firstCapacity) }
+        let plainCount: Int = ByteClass.escapedInJSON.endOfRun(in: text, from: 0)
+        let start: Int = needsComma ? 2 : 1
+        let isPlain: Bool = plainCount == text.count
+        bytes.append(addingCapacity: start + plainCount + 2) { output in
+            output.withUnsafeMutableBufferPointer { space, count in
+                let end: Int = start + plainCount
+                space[0] = UInt8(ascii: ",")
+                space[start - 1] = UInt8(ascii: "\"")
+                UnsafeMutableRawBufferPointer(UnsafeMutableBufferPointer(rebasing: space[start...]))
+                    .copyMemory(from: UnsafeRawBufferPointer(rebasing: text[..<plainCount]))
+                (space[end], space[end + 1]) = (UInt8(ascii: "\""), UInt8(ascii: ":"))
+                count = isPlain ? end + (isKey ? 2 : 1) : end
+            }
+        }
+        needsComma = !isKey
+        guard !isPlain else { return }
+        escape(UnsafeRawBufferPointer(rebasing: text[plainCount...]))
+        bytes.appendLiteral(isKey ? "\":" : "\"")
     }
 
     private mutating func escape(_ text: UnsafeRawBufferPointer) {

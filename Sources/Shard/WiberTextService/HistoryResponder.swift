@@ -2,6 +2,7 @@ import WiberBase
 import WiberBroker
 import WiberClientProtocols
 import WiberFrontend
+import WiberLog
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -144,7 +145,8 @@ final class HistoryResponder {
             let budget = job.remaining == 1 ? 1 : min(1 << 20, shard.work.budget)
             switch groups.locate(of: job.next, slot, byteBudget: budget) {
             case .chunk(let chunk): add(chunk, to: &job, slot)
-            case .plan(let plan):
+            case .plan(var plan):
+                plan.lastSequence = lastSequence(for: job, slot) ?? plan.lastSequence
                 jobs[id] = job
                 shard.work.charge(bytes: budget)
                 diskReads.start(plan, .trimmable) { [unowned self] in handle($0, for: id) }
@@ -156,6 +158,13 @@ final class HistoryResponder {
             }
         }
         if jobs[id] != nil { finish(id, job) }
+    }
+
+    /// The last message that a job needs, if no deleted one precedes it.
+    private func lastSequence(for job: HistoryJob, _ slot: GroupSlot) -> Sequence? {
+        let end: Sequence = Sequence(job.next.rawValue + job.remaining)
+        let isDense: Bool = groups.withTopic(slot) { $0.goneCount(from: job.next, to: end) == 0 }
+        return isDense ? Sequence(end.rawValue - 1) : nil
     }
 
     /// Charges a growing reply to its client, or fails the request if too many are in progress.
@@ -201,8 +210,8 @@ final class HistoryResponder {
 
     /// Whether the reply has space for a message of this size; the first one always fits.
     private func fits(_ size: Int, in job: HistoryJob) -> Bool {
-        guard let writer = job.writer else { return false }
-        return writer.byteCount + size <= shard.limits.historyBytes || writer.count == 0
+        guard let used: Int = job.writer?.byteCount else { return false }
+        return used == 0 || used + size <= shard.limits.historyBytes
     }
 
     private func finish(_ id: UInt64, _ job: HistoryJob) {

@@ -84,6 +84,16 @@ struct CallTests {
         }
     }
 
+    @Test(arguments: [UInt64(0), 35, 36, .max])
+    func `an event follows the earlier output`(topic: UInt64) {
+        var output: [UInt8] = Array("x".utf8)
+        EventWriter.append("gap", id: EventID(topic: topic, sequence: 7), to: &output) {
+            $0.field("a", "b")
+        }
+        let expected = "xevent: gap\nid: \(String(topic, radix: 36))-7\ndata: {\"a\":\"b\"}\n\n"
+        #expect(output == Array(expected.utf8))
+    }
+
     @Test func `an event ID reads back`() {
         let id = EventID(topic: .max, sequence: 7)
         #expect(EventID(Array("\(id)".utf8)[...]) == id)

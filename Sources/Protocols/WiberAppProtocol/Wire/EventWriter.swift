@@ -23,7 +23,26 @@ public struct EventID: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// The text that clients get.
-    public var description: String { "\(String(topic, radix: 36))-\(sequence)" }
+    public var description: String {
+        var bytes: [UInt8] = []
+        write(into: &bytes)
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
+    fileprivate func write(into bytes: inout [UInt8]) {
+        // The number has at most 13 digits, which the hyphen follows.
+        withUnsafeTemporaryAllocation(byteCount: 14, alignment: 1) { text in
+            var (rest, start): (UInt64, Int) = (topic, 13)
+            text[start] = UInt8(ascii: "-")
+            repeat {
+                let digit: UInt8 = UInt8(rest % 36)
+                (rest, start) = (rest / 36, start - 1)
+                text[start] = digit < 10 ? digit + 0x30 : digit + 0x57
+            } while rest > 0
+            bytes.appendBytes(UnsafeRawBufferPointer(rebasing: text[start...]))
+        }
+        bytes.appendDecimal(sequence)
+    }
 }
 
 /// Writes Server-Sent Events (HTML Living Standard §9.2).
@@ -39,15 +58,31 @@ public enum EventWriter {
         id: EventID?,
         _ write: (inout JSONWriter) -> Void
     ) -> [UInt8] {
-        var (event, json) = ([UInt8](), JSONWriter())
-        json.object(write)
-        event.reserveCapacity(json.bytes.count + 64)
-        if let name { event += "event: \(name)\n".utf8 }
-        if let id { event += "id: \(id)\n".utf8 }
-        event.appendLiteral("data: ")
-        event += json.bytes
-        event.appendLiteral("\n\n")
+        var event: [UInt8] = []
+        append(name, id: id, to: &event, write)
         return event
+    }
+
+    /// Appends what ``event(_:id:_:)`` returns.
+    public static func append(
+        _ name: StaticString?,
+        id: EventID?,
+        to output: inout [UInt8],
+        _ write: (inout JSONWriter) -> Void
+    ) {
+        if let name {
+            output.appendLiteral("event: ")
+            output.appendLiteral(name)
+            output.appendLiteral("\n")
+        }
+        if let id {
+            output.appendLiteral("id: ")
+            id.write(into: &output)
+            output.appendLiteral("\n")
+        }
+        output.appendLiteral("data: ")
+        JSONWriter.appendObject(to: &output, write)
+        output.appendLiteral("\n\n")
     }
 
     /// Appends the events that `write` writes, as one chunk if the body `isChunked`.

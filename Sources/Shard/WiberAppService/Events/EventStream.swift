@@ -218,12 +218,13 @@ final class EventStream {
         write { output in
             for match in matches {
                 pass(to: page.sequence(at: match), keeping: match - index, into: &output)
-                output += page.event(at: match)
+                page.appendEvent(at: match, to: &output)
                 (position, index) = (position.next, match + 1)
             }
             pass(to: page.end, keeping: page.count - index, into: &output)
         }
-        for match in matches { client.didWriteMessage(bytes: page.length(at: match)) }
+        let length: Int = matches.reduce(0) { $0 + page.length(at: $1) }
+        client.didWriteMessage(bytes: length, count: matches.count)
     }
 
     /// Returns whether the user may still read these messages, and otherwise ends the stream.

@@ -20,8 +20,10 @@ final class Page {
     private let topicID: UInt64
     private let work: WorkMeter
     private var entries: [(sequence: Sequence, offset: Int, length: Int)] = []
-    /// The events that a stream has needed so far; the others are empty.
-    private var events: [[UInt8]] = []
+    /// The events that a stream has needed so far.
+    private var text: [UInt8] = []
+    /// The place of each message's event in ``text``; empty until a stream needs it.
+    private var events: [Range<Int>] = []
     /// The indices of the messages that each selection matches; `nil` before ``select(with:)``.
     private var selected: [SubscriptionID: [Int]]?
     private lazy var all = Array(entries.indices)
@@ -43,7 +45,7 @@ final class Page {
             return true
         }
         guard isValid else { return nil }
-        events = Array(repeating: [], count: entries.count)
+        events = Array(repeating: 0..<0, count: entries.count)
     }
 
     var count: Int { entries.count }
@@ -89,22 +91,30 @@ final class Page {
         withSubject(at: index) { permissions.denies($0, queue: nil) }
     }
 
-    /// Returns the event of a message, which is the same for all streams.
-    func event(at index: Int) -> [UInt8] {
-        guard events[index].isEmpty else { return events[index] }
+    /// Appends the event of a message, which is the same for all streams.
+    func appendEvent(at index: Int, to output: inout [UInt8]) {
+        let range: Range<Int> = events[index].isEmpty ? format(at: index) : events[index]
+        text.withUnsafeBytes { output.appendBytes(UnsafeRawBufferPointer(rebasing: $0[range])) }
+    }
+
+    private func format(at index: Int) -> Range<Int> {
         let id = EventID(topic: topicID, sequence: entries[index].sequence.rawValue)
-        let event = withMessage(at: index) { message in
+        let start: Int = text.count
+        // Base64 adds a third to a payload, and the names of the fields take about 128 bytes.
+        if start == 0 { text.reserveCapacity(bytes.count / 3 * 4 + 128 * count) }
+        withMessage(at: index) { message in
             work.charge(formatted: message.body.headers?.count ?? 0)
-            return EventWriter.event(nil, id: id) { json in
+            EventWriter.append(nil, id: id, to: &text) { json in
                 json.field("sequence", message.sequence.rawValue)
                 json.field("time", message.time)
                 if let time = message.body.eventTime { json.field("event_time", time) }
                 json.fields(of: message.body)
             }
         }
-        work.charge(bytes: min(4 * event.count, event.count + (4 << 20)) + 1_024)
-        events[index] = event
-        return event
+        let range: Range<Int> = start..<text.count
+        work.charge(bytes: min(4 * range.count, range.count + (4 << 20)) + 1_024)
+        events[index] = range
+        return range
     }
 
     private func withSubject<Value>(

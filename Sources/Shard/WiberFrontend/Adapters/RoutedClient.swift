@@ -166,9 +166,9 @@ package final class RoutedClient {
         router.hub.touch(client)
     }
 
-    /// Counts a message that the codec has written itself; `bytes` is the size of its payload.
-    package func didWriteMessage(bytes: Int) {
-        router.didWrite(1, bytes: bytes, copied: bytes + 64, to: client)
+    /// Counts messages that the codec has written itself; `bytes` is the size of their payloads.
+    package func didWriteMessage(bytes: Int, count: Int = 1) {
+        router.didWrite(count, bytes: bytes, copied: bytes + 64 * count, to: client)
     }
 
     /// Whether the socket is full, or the turn has produced much output for it.

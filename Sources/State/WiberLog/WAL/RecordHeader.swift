@@ -42,7 +42,7 @@ struct RecordHeader: Equatable, Sendable {
         index = chunk.header.index
         term = chunk.header.term
         length = chunk.header.storedLength
-        checksum = CRC32C.checksum(chunk.bytes)
+        checksum = EntryChecksum.of(chunk)
     }
 
     /// A marker that applies to a whole group.

@@ -38,6 +38,21 @@ struct WALFormatTests {
         }
     }
 
+    @Test(arguments: [[], [40, 40], [16_384], [70_001, 70_001, 0, 33_333], [3 << 20]])
+    func `a row has the checksum of its whole entry`(sizes: [Int]) {
+        var builder = ChunkBuilder()
+        for size in sizes {
+            let payload = [UInt8](repeating: UInt8(builder.count + 1), count: size)
+            payload.withUnsafeBytes {
+                _ = builder.append(MessageBody(payload: $0), time: Timestamp(1))
+            }
+        }
+        let chunk: Chunk = sizes.isEmpty ? .control(ChunkHeader()) : builder.finish(ChunkHeader())
+        for chunk in [chunk, chunk.erasing { $0 == Sequence(1) } ?? chunk] {
+            #expect(RecordHeader(chunk).checksum == CRC32C.checksum(chunk.bytes))
+        }
+    }
+
     @Test func `a batch header reads back, and no prefix or flipped bit of it does`() throws {
         let batch = Batch(Self.header, [], salt: Self.salt)
         let bytes = batch.head

@@ -16,13 +16,16 @@ package struct ByteClass: Sendable {
     package func endOfRun(in bytes: UnsafeRawBufferPointer, from start: Int) -> Int {
         var offset: Int = start
         while offset + Block.scalarCount <= bytes.count {
-            let block: Block = bytes.loadUnaligned(fromByteOffset: offset, as: Block.self)
-            var found: SIMDMask<SIMD16<Int8>> = block .< Block(repeating: bound)
-            for lane in 0..<4 { found .|= block .== Block(repeating: members[lane]) }
-            let halves: SIMD2<UInt64> = unsafeBitCast(found, to: SIMD2<UInt64>.self)
+            let halves: SIMD2<UInt64> = find(
+                in: bytes.loadUnaligned(fromByteOffset: offset, as: Block.self)
+            )
             if halves.x != 0 { return offset + halves.x.littleEndian.trailingZeroBitCount / 8 }
             if halves.y != 0 { return offset + 8 + halves.y.littleEndian.trailingZeroBitCount / 8 }
             offset += Block.scalarCount
+        }
+        if offset + 4 <= bytes.count {
+            let halves: SIMD2<UInt64> = find(in: Self.rest(of: bytes, from: offset))
+            if halves.x | halves.y == 0 { return bytes.count }
         }
         while offset < bytes.count, !contains(bytes[offset]) { offset += 1 }
         return offset
@@ -43,6 +46,27 @@ package struct ByteClass: Sendable {
             if end < text.count { replace(text[end], &output) }
             start = end + 1
         }
+    }
+
+    /// Returns a block with ones in place of the members, and zeros elsewhere.
+    @inline(__always)
+    private func find(in block: Block) -> SIMD2<UInt64> {
+        var found: SIMDMask<SIMD16<Int8>> = block .< Block(repeating: bound)
+        for lane in 0..<4 { found .|= block .== Block(repeating: members[lane]) }
+        return unsafeBitCast(found, to: SIMD2<UInt64>.self)
+    }
+
+    /// Fills a block with the last 4 to 15 bytes, some of which it has more than once.
+    @inline(__always)
+    private static func rest(of bytes: UnsafeRawBufferPointer, from start: Int) -> Block {
+        guard bytes.count - start >= 8 else {
+            let first: UInt32 = bytes.loadUnaligned(fromByteOffset: start, as: UInt32.self)
+            let last: UInt32 = bytes.loadUnaligned(fromByteOffset: bytes.count - 4, as: UInt32.self)
+            return unsafeBitCast(SIMD4<UInt32>(first, last, first, last), to: Block.self)
+        }
+        let first: UInt64 = bytes.loadUnaligned(fromByteOffset: start, as: UInt64.self)
+        let last: UInt64 = bytes.loadUnaligned(fromByteOffset: bytes.count - 8, as: UInt64.self)
+        return unsafeBitCast(SIMD2<UInt64>(first, last), to: Block.self)
     }
 
     private func contains(_ byte: UInt8) -> Bool {

@@ -30,10 +30,11 @@ public struct Timestamp: Identifier {
         let start = bytes.count
         bytes.appendLiteral("0000-00-00T00:00:00.000000000Z")
         bytes.withUnsafeMutableBufferPointer { text in
+            @inline(__always)
             func write(_ value: UInt64, _ positions: Range<Int>) {
                 var rest = value
                 for position in positions.reversed() {
-                    text[start + position] += UInt8(rest % 10)
+                    text[start + position] &+= UInt8(truncatingIfNeeded: rest % 10)
                     rest /= 10
                 }
             }

@@ -19,6 +19,15 @@ struct ByteClassTests {
         }
     }
 
+    @Test func `a member is found at any offset of a short text`() {
+        for count in 1...32 {
+            for index in 0..<count {
+                let bytes: [UInt8] = (0..<count).map { $0 == index ? 34 : 120 }
+                #expect(bytes.withUnsafeBytes { wanted.endOfRun(in: $0, from: 0) } == index)
+            }
+        }
+    }
+
     @Test func `a copy replaces the members and keeps the rest`() {
         var random = RandomSource(seed: 1)
         for count in 0..<200 {

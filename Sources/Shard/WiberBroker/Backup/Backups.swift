@@ -378,7 +378,7 @@ package final class Backups {
                 guard reserve(for: chunk, session, cursor) else { return }
                 cursor.add(chunk)
                 guard cursor.next > before || cursor.skipUnreadable() else {
-                    return sendBlock(session, cursor)
+                    return sendBlock(session, &cursor)
                 }
             case .plan(let plan):
                 cursor.isReading = true
@@ -397,7 +397,7 @@ package final class Backups {
                 guard cursor.skipUnreadable() else { return fail(session, Self.gapText) }
             }
         }
-        guard cursor.isReading else { return sendBlock(session, cursor) }
+        guard cursor.isReading else { return sendBlock(session, &cursor) }
         sessions[session]?.cursor = cursor
     }
 
@@ -442,8 +442,7 @@ package final class Backups {
     }
 
     /// Sends the collected messages to the client, or else the consumers, or else the final block.
-    private func sendBlock(_ session: UInt64, _ progress: BackupSession.Cursor) {
-        var cursor = progress
+    private func sendBlock(_ session: UInt64, _ cursor: inout BackupSession.Cursor) {
         guard let token = sessions[session]?.pendingToken else { return }
         let hasMessages = cursor.messages.count > 0
         if !hasMessages, cursor.hasMore || !cursor.isComplete {

@@ -110,6 +110,8 @@ public struct MessageBlockBuilder: Sendable {
     private var rows = [UInt8](repeating: 0, count: headSize)
     private var after = Sequence.zero
     private var last = Sequence.zero
+    /// The size of the previous block's payload, which the next one is likely to have too.
+    private var lastLength: Int = 0
     /// The number of messages in the current block.
     public private(set) var count = 0
 
@@ -139,6 +141,7 @@ public struct MessageBlockBuilder: Sendable {
         guard !isFull || count < MessageBlock.countMax && size <= MessageSize.large else {
             return false
         }
+        if count == 0 { rows.reserveCapacity(min(lastLength + lastLength / 4, MessageSize.large)) }
         rows.appendInteger(sequence.rawValue)
         rows.appendInteger(time.rawValue)
         rows.appendInteger(lamport)
@@ -162,6 +165,7 @@ public struct MessageBlockBuilder: Sendable {
         rows.setInteger(after.rawValue, at: 0)
         rows.setInteger(UInt32(count), at: 8)
         let payload = rows
+        lastLength = payload.count
         rows = [UInt8](repeating: 0, count: Self.headSize)
         count = 0
         after = last

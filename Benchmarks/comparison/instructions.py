@@ -26,12 +26,15 @@ BASELINE = ROOT / "Benchmarks/instructions.json"
 RISE_PERCENT_MAX = 10
 STEPS_MAX = 100
 STEP_MICROSECONDS = 500
+# The byte of which payloads consist if they are counted, because nothing else in a node's output has it.
+MARK = b"~"
 
 
 class Clients:
     """The connections of one load. `run_round` handles `window` messages or jobs for each of `connections`."""
 
     app_settings = None
+    has_mqtt = False
 
     def __init__(self, cluster, load):
         self.cluster, self.load, self.numbers = cluster, load, itertools.count()
@@ -147,6 +150,94 @@ class JobLives(Jobs):
                 raise Failure(f"a reply should have the {field} '{value}', but is {reply}")
 
 
+class RawClients(Clients):
+    """Clients that check only the amount of their input."""
+
+    def connect(self, port, greeting, reply):
+        connection = self.cluster.enter_context(socket.create_connection(("127.0.0.1", port), TIMEOUT))
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection.sendall(greeting)
+        text = b""
+        while not text.endswith(reply):
+            text += self.read(connection)
+        return connection
+
+    @staticmethod
+    def read(connection):
+        if not (piece := connection.recv(1 << 20)):
+            raise Failure("the node has closed a connection")
+        return piece
+
+    def await_payloads(self, sockets):
+        """Waits until each socket has received `window` payloads."""
+        missing = dict.fromkeys(sockets, self.load.window * self.load.size)
+        for _ in range(STEPS_MAX):
+            self.step()
+            while ready := select.select(sockets, [], [], 0)[0]:
+                for connection in ready:
+                    missing[connection] -= self.read(connection).count(MARK)
+            if not any(missing.values()):
+                return
+        raise Failure(f"after {STEPS_MAX} steps, a client lacks {max(missing.values())} bytes of payload")
+
+
+class FanOut(RawClients):
+    """One publisher sends `window` messages that no topic stores to each of `connections` subscribers."""
+
+    def __init__(self, cluster, load):
+        super().__init__(cluster, load)
+        self.subscribers = [self.join(index, subscribes=True) for index in range(load.connections)]
+        self.publisher = self.join(load.connections, subscribes=False)
+
+    def join(self, index, subscribes):
+        greeting = b'CONNECT {"verbose":false}\r\n' + b"SUB prices.* 1\r\n" * subscribes + b"PING\r\n"
+        return self.connect(self.cluster.testbed.port, greeting, b"PONG\r\n")
+
+    def encode(self, payload):
+        return b"PUB prices.eu %d\r\n%b\r\n" % (len(payload), payload)
+
+    def run_round(self):
+        self.publisher.sendall(self.encode(MARK * self.load.size) * self.load.window)
+        self.await_payloads(self.subscribers)
+
+
+class MQTTFanOut(FanOut):
+    """The same with MQTT 3.1.1, clean sessions and QoS 0."""
+
+    has_mqtt = True
+
+    @staticmethod
+    def packet(kind, body):
+        """Encodes a packet with a body of less than 16 KiB."""
+        high, low = divmod(len(body), 128)
+        return bytes([kind, low | 128, high] if high else [kind, low]) + body
+
+    def join(self, index, subscribes):
+        greeting = self.packet(0x10, b"\0\4MQTT\4\2\0\0\0\5c%04d" % index)
+        if not subscribes:
+            return self.connect(self.cluster.nodes[0].mqtt, greeting, self.packet(0x20, b"\0\0"))
+        greeting += self.packet(0x82, b"\0\1\0\10prices/+\0")
+        return self.connect(self.cluster.nodes[0].mqtt, greeting, self.packet(0x90, b"\0\1\0"))
+
+    def encode(self, payload):
+        return self.packet(0x30, b"\0\11prices/eu" + payload)
+
+
+class History(RawClients):
+    """Each client of the text protocol reads the newest `window` messages of a topic."""
+
+    def __init__(self, cluster, load):
+        super().__init__(cluster, load)
+        prefix, (self.topic,) = cluster.testbed.add_streams(1)
+        cluster.testbed.insist([(f"{prefix}.000", MARK.decode() * load.size)] * load.window)
+        self.readers = [self.connect(cluster.testbed.port, b"TOPICS\r\n", b"]\r\n") for _ in range(load.connections)]
+
+    def run_round(self):
+        for reader in self.readers:
+            reader.sendall(f"HISTORY {self.topic} - {self.load.window}\r\n".encode())
+        self.await_payloads(self.readers)
+
+
 class HTTPClients(Clients):
     """Clients of the application port, which log in with each request."""
 
@@ -240,6 +331,11 @@ LOADS = {
     "http-jobs": Load(HTTPJobs, 16, connections=32),
     "sqs": Load(SQSJobs, 16, connections=32),
     "sqs-batch": Load(SQSJobs, 8, connections=8, window=10),
+    "fan-out": Load(FanOut, 10, connections=100, window=100, size=128),
+    "fan-out-large": Load(FanOut, 10, connections=20, window=2, size=16_384),
+    "mqtt": Load(MQTTFanOut, 40, window=200, size=128),
+    "mqtt-fan-out": Load(MQTTFanOut, 10, connections=50, window=100, size=128),
+    "history": Load(History, 20, connections=4, window=100),
 }
 
 
@@ -256,7 +352,7 @@ def measure(name, directory):
     """Returns the instructions of all nodes for each message or job."""
     load = LOADS[name]
     with Lockstep() as cluster:
-        cluster.start(load.nodes, directory, load.clients.app_settings)
+        cluster.start(load.nodes, directory, load.clients.app_settings, load.clients.has_mqtt)
         with cluster.running():
             clients = load.clients(cluster, load)
         clients.run(3)

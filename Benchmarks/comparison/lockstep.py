@@ -60,7 +60,7 @@ def await_idle(node):
 class Lockstep(contextlib.ExitStack):
     """A cluster of Wiber. Its nodes run only within `running` and `step`."""
 
-    def start(self, nodes, directory, app_settings=None):
+    def start(self, nodes, directory, app_settings=None, has_mqtt=False):
         """With `app_settings`, which are YAML, each node also has an application port."""
         options = new_folder("wiber", directory)
         self.folder = options["folder"]
@@ -69,7 +69,8 @@ class Lockstep(contextlib.ExitStack):
         wrapper = preloading("stepped_clock", directory) + ["CLOCK_FILE=clock", "SWIFT_DETERMINISTIC_HASHING=1"]
         wrapper += ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=profile.%p"]
         # The default number of I/O threads and the default budgets depend on the machine.
-        settings, keys = "io_threads: 0\nmemory: 4GiB\n" + (app_settings or ""), ["app_port"] if app_settings else []
+        settings = "io_threads: 0\nmemory: 4GiB\n" + (app_settings or "")
+        keys = ["app_port"] * bool(app_settings) + ["mqtt_port"] * has_mqtt
         self.nodes = Cluster(settings, nodes, keys=keys, wrapper=wrapper, **options).nodes
         self.testbed = self.enter_context(SlowTestbed(self.nodes))
         for node in self.nodes:

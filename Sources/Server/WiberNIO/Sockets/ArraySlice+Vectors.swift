@@ -12,7 +12,11 @@ extension ArraySlice<[UInt8]> {
     }
 
     /// An array lends its bytes only inside a closure.
-    private func lend(from index: Int, after vectors: inout [iovec], to write: ([iovec]) -> Int)
+    private func lend(
+        from index: Int,
+        after vectors: inout [iovec],
+        to write: ([iovec]) -> Int
+    )
         -> Int
     {
         guard index < endIndex else { return write(vectors) }

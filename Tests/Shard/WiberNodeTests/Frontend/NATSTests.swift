@@ -145,7 +145,7 @@ struct NATSTests {
     @Test func `each subscriber of a run gets its own ID, and headers only if it takes them`() {
         let harness = harness()
         let kinds: [(sid: String, hasHeaders: Bool)] = [
-            ("1", true), ("1", true), ("1", false), ("22", false), ("1", true)
+            ("1", true), ("1", true), ("1", false), ("22", false), ("1", true),
         ]
         let readers = kinds.map { kind in
             let reader = harness.connect(to: 0)

@@ -106,6 +106,7 @@ struct NATSHub {
     ///
     /// Copies leave early, while they are in the processor's cache. Shared payloads take no further
     /// memory, so they wait until each write is worth its system call.
+    @inline(__always)
     var hasMuchToSend: Bool {
         let much: Int = 256 << 10
         guard pendingBytes >= much else { return false }

@@ -47,9 +47,9 @@ extension ConsumerRunner {
     }
 
     /// Describes the workers of a queue.
-    package func surveyWorkers() -> WorkerSurvey {
+    package func surveyWorkers(listsJobs: Bool = true) -> WorkerSurvey {
         forgetMissedDeletions()
-        let survey = QueueWorkers.survey(&dispatcher, host)
+        let survey = QueueWorkers.survey(&dispatcher, host, listsJobs: listsJobs)
         chargePulls()
         charge()
         return survey

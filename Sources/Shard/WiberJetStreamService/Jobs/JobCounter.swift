@@ -42,12 +42,14 @@ final class JobCounter {
         info.jobs.retrying = UInt64(task.progress?.retryingCount ?? 0)
         var known = forms.count + info.jobs.retrying
         info.dueRetries = UInt64(task.progress?.dueWaitingRetryCount ?? 0)
-        task.progress?.forEachOpenPhase(before: topic.end) { phase, isDue in
-            add(phase)
-            if phase == .retrying, isDue { info.dueRetries += 1 }
-            known += 1
+        if let open = task.progress?.openCounts(before: topic.end) {
+            info.jobs.waiting += UInt64(open.waiting)
+            info.jobs.running += UInt64(open.running)
+            info.jobs.retrying += UInt64(open.retrying)
+            info.dueRetries += UInt64(open.due)
+            if !Mutant.dyingJobsUncounted.isOn { info.jobs.dead += UInt64(open.dead) }
+            known += UInt64(open.waiting + open.running + open.retrying + open.dead)
         }
-        task.shard.work.charge(bytes: 8 * Int(info.jobs.running))
         info.jobs.waiting += live - min(live, known)
         readOldestDead()
     }
@@ -98,7 +100,7 @@ final class JobCounter {
 
     private func addWorkers() {
         guard let workers = task.workers else { return completion(info) }
-        let (survey, time) = (workers.surveyWorkers(), task.shard.clock.estimate)
+        let (survey, time) = (workers.surveyWorkers(listsJobs: false), task.shard.clock.estimate)
         info.workers = UInt64(survey.workers.count { $0.state != .disconnected })
         if task.pauseEnd == nil { info.blockedSince = survey.blockedSince }
         if let end = task.pauseEnd {

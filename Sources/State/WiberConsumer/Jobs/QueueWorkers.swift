@@ -3,6 +3,9 @@ public import WiberBase
 /// The operations on the list of a queue's workers, which other consumers lack
 /// (docs/design/jobs.md#known-workers).
 public enum QueueWorkers {
+    /// The number of open jobs up to which every survey visits them.
+    static let fewJobsMax = 256
+
     /// Notes a request from the worker with this encoded ``WorkerIdentity``.
     ///
     /// - Returns: The worker's ID, or 0 if the leader does not list it.
@@ -37,11 +40,18 @@ public enum QueueWorkers {
 
     /// Describes the workers, and forgets those that have left.
     ///
-    /// This visits each worker, waiting pull and open job.
-    public static func survey(_ queue: inout Dispatcher, _ host: any DispatchHost) -> WorkerSurvey {
+    /// This visits each worker, waiting pull and open job. Without `listsJobs`, it visits a large
+    /// number of jobs only every ten seconds, and so can notice the end of a lease that much later.
+    public static func survey(
+        _ queue: inout Dispatcher,
+        _ host: any DispatchHost,
+        listsJobs: Bool = true
+    ) -> WorkerSurvey {
         guard let roster = queue.jobs?.workers else { return WorkerSurvey() }
-        queue.pulls.add(steps: roster.count + (queue.pulls.count + queue.progress.open.count) / 4)
-        var survey = roster.survey(queue.progress.open, queue.pulls, host)
+        let openCount = queue.progress.open.count
+        let recounts = listsJobs || openCount <= fewJobsMax || roster.needsPruning(at: host.now)
+        queue.pulls.add(steps: roster.count + (queue.pulls.count + (recounts ? openCount : 0)) / 4)
+        var survey = roster.survey(queue.progress.open, queue.pulls, recounts: recounts, host)
         let retries =
             queue.redelivery.dueCount + queue.dueRetryCount
             + (queue.keys?.scheduler.retryCount ?? 0)

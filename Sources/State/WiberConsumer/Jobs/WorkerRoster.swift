@@ -38,13 +38,15 @@ final class WorkerRoster {
     private var holders: [Sequence: Worker] = [:]
     /// The last time at which any worker was there, or else the start of this leader.
     private var lastSign: Instant
-    private var lastSurvey: Instant
+    private var lastRecount: Instant
+    /// The number of running jobs that had no known worker at `lastRecount`.
+    private var unassignedCount = 0
     /// The last time at which a worker has found no space.
     private var lastRefusal: Instant?
     /// The time since which workers have only released jobs with an error, and the last such job.
     private var outage: (start: Instant, job: Sequence)?
 
-    init(at now: Instant) { (lastSign, lastSurvey) = (now, now) }
+    init(at now: Instant) { (lastSign, lastRecount) = (now, now) }
 
     var count: Int { workers.count }
     var memoryBytes: Int { 512 * workers.count + 32 * holders.count }
@@ -60,7 +62,7 @@ final class WorkerRoster {
     }
 
     /// Whether a survey should make space before the next worker is added.
-    func needsPruning(at now: Instant) -> Bool { lastSurvey + .seconds(10) <= now }
+    func needsPruning(at now: Instant) -> Bool { lastRecount + .seconds(10) <= now }
 
     /// Lists a new worker, and returns its ID, or 0 if it has no space.
     func add(_ encoded: UnsafeRawBufferPointer, _ host: any DispatchHost) -> UInt64 {
@@ -168,15 +170,18 @@ final class WorkerRoster {
 
     // MARK: Surveys
 
+    /// Describes the workers; their jobs are exact only if the survey `recounts` them.
     func survey(
         _ open: borrowing OpenMessages,
         _ pulls: borrowing PullQueue,
+        recounts: Bool,
         _ host: any DispatchHost
     ) -> WorkerSurvey {
         let now = host.now
-        lastSurvey = now
         var survey = WorkerSurvey()
-        let oldest = recountJobs(open, unassigned: &survey.unassignedCount)
+        var oldest: [UInt64: [Sequence]] = [:]
+        if recounts { oldest = recountJobs(open, at: now) }
+        survey.unassignedCount = unassignedCount
         let waiting = waitingWorkers(among: pulls, host)
         if !waiting.isEmpty { lastSign = now }
         workers = workers.filter { $1.jobCount > 0 || waiting.contains($0) || $1.lingers(at: now) }
@@ -197,16 +202,18 @@ final class WorkerRoster {
     /// Forgets the jobs that no longer run, and returns the oldest others of each worker.
     private func recountJobs(
         _ open: borrowing OpenMessages,
-        unassigned: inout Int
+        at now: Instant
     ) -> [UInt64: [Sequence]] {
         let known = holders
         holders = [:]
+        lastRecount = now
+        unassignedCount = 0
         for worker in workers.values { worker.jobCount = 0 }
         var oldest: [UInt64: [Sequence]] = [:]
         open.visitAll { job in
             guard job.phase == .running || job.phase == .canceling else { return }
             guard let worker = known[job.sequence] else {
-                unassigned += 1
+                unassignedCount += 1
                 return
             }
             setHolder(worker, of: job.sequence)

@@ -30,6 +30,32 @@ public struct JobProgress: Equatable, Sendable {
     public var diesLate = false
 }
 
+/// The number of a consumer's open messages in each ``JobProgress/Phase``.
+public struct OpenJobCounts: Equatable, Sendable {
+    /// The jobs of which no attempt has started.
+    public private(set) var waiting = 0
+    /// The running jobs, also if they were canceled.
+    public private(set) var running = 0
+    /// The jobs that wait for another attempt.
+    public private(set) var retrying = 0
+    /// The part of ``retrying`` that is due.
+    public private(set) var due = 0
+    /// The dead jobs.
+    public private(set) var dead = 0
+
+    mutating func add(_ job: OpenMessage, _ step: Int) {
+        switch job.phase {
+        case .waiting: waiting += step
+        case .running, .canceling: running += step
+        case .retrying:
+            retrying += step
+            if job.stage == .due { due += step }
+        case .dead: dead += step
+        case .finished: break
+        }
+    }
+}
+
 extension OpenMessage {
     var phase: JobProgress.Phase {
         if stage == .dead { return .dead }
@@ -91,12 +117,11 @@ extension ConsumerProgress {
         return Array(found.sorted().prefix(limit))
     }
 
-    /// Calls `visit` with the phase of each open message before `end`, and with whether it is due.
-    public func forEachOpenPhase(
-        before end: Sequence,
-        _ visit: (JobProgress.Phase, _ isDue: Bool) -> Void
-    ) {
-        open.visitAll { if $0.sequence < end { visit($0.phase, $0.stage == .due) } }
+    /// Counts the open messages before `end`, and visits only those from `end` on.
+    public func openCounts(before end: Sequence) -> OpenJobCounts {
+        var counts = open.phases
+        open.visitAll(from: end) { counts.add($0, -1) }
+        return counts
     }
 
     /// The number of dead jobs that have not moved to their dead forms yet, and have not expired.

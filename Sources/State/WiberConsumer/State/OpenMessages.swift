@@ -89,6 +89,8 @@ struct OpenMessages: Sendable {
     private(set) var redeliveredCount = 0
     /// The number of dead messages that were delivered.
     private(set) var deadDeliveredCount = 0
+    /// The number of messages in each phase of a job.
+    private(set) var phases = OpenJobCounts()
     /// The causes of the dead messages.
     private var deaths: [Sequence: DeathCause] = [:]
     /// The approximate memory that ``deaths`` needs, in bytes.
@@ -231,6 +233,7 @@ struct OpenMessages: Sendable {
         if message.deliveries == 0 { heldCount += step }
         if message.deliveries > 1 { redeliveredCount += step }
         if message.stage == .dead, message.deliveries > 0 { deadDeliveredCount += step }
+        phases.add(message, step)
     }
 
     private mutating func dropTombstones() {
@@ -292,6 +295,7 @@ extension OpenMessages {
         checkCount("held messages", kept: heldCount, found: found.heldCount)
         checkCount("dead deliveries", kept: deadDeliveredCount, found: found.deadDeliveredCount)
         checkCount("redelivered messages", kept: redeliveredCount, found: found.redeliveredCount)
+        invariant(phases == found.phases, "the counts of the phases differ from the messages")
         checkCount("dead messages", kept: deaths.count, found: dead)
         checkCount("failed messages", kept: errors.count, found: failed)
         let isOwned = recipients.keys.allSatisfy { position(of: Sequence($0)) != nil }

@@ -64,4 +64,22 @@ struct WorkerRosterTests {
         rig.wait(milliseconds: 2_000)
         #expect(survey.workers.map(\.runningCount) == [0] && survey.unassignedCount == 0)
     }
+
+    @Test func `a survey without a list visits many jobs only every ten seconds`() {
+        let count = QueueWorkers.fewJobsMax + 1
+        for _ in 0..<count { rig.publish("a") }
+        let worker = note(1)
+        rig.pull(.init(count)) { request in
+            request.worker = worker
+            request.lease = FakeHost.second
+        }
+        func runningCounts() -> [Int] {
+            QueueWorkers.survey(&rig.dispatcher, rig.host, listsJobs: false).workers
+                .map(\.runningCount)
+        }
+        rig.wait(milliseconds: 2_000)
+        #expect(runningCounts() == [count])
+        rig.wait(milliseconds: 8_000)
+        #expect(runningCounts() == [0])
+    }
 }

@@ -5,10 +5,17 @@ import WiberReplica
 import WiberShardContext
 package import WiberTopic
 
+/// The facts that the cancellation of some stored messages needs.
+package struct Cancellations {
+    /// The ends of the jobs that are not gone.
+    package var ends: [Sequence: EndedJob] = [:]
+    /// The sizes of the messages that are not jobs, in bytes; only an import stores such messages.
+    package var otherLengths: [Sequence: UInt32] = [:]
+}
+
 /// Reads many stored jobs for the remnants that their cancellation would leave.
 final class CancelReader: Routine {
-    /// The ends of the jobs, without those that are gone or are not jobs.
-    typealias Completion = ([Sequence: EndedJob]) -> Void
+    typealias Completion = (Cancellations) -> Void
 
     private let context: DeliveryContext
     private let groups: GroupTable
@@ -17,7 +24,7 @@ final class CancelReader: Routine {
     private let isWanted: () -> Bool
     private let completion: Completion
     private var unread: ArraySlice<Sequence>
-    private var ends: [Sequence: EndedJob] = [:]
+    private var found = Cancellations()
 
     init(
         _ sequences: [Sequence],
@@ -46,7 +53,7 @@ final class CancelReader: Routine {
             unread.removeFirst()
         }
         context.scheduler.cancel(self)
-        completion(ends)
+        completion(found)
     }
 
     /// Reads one job, or returns `false` and runs again once it is loaded.
@@ -62,11 +69,14 @@ final class CancelReader: Routine {
         cursor?.move(to: sequence)
         let isRead: Bool? = cursor?.withMessage(of: slot, in: groups) { message in
             context.scheduler.charge(bytes: 256 + (message.body.headers?.count ?? 0))
-            guard var end = EndedJob(message, outcome: .canceled, rule) else { return }
+            guard var end = EndedJob(message, outcome: .canceled, rule) else {
+                found.otherLengths[sequence] = UInt32(clamping: message.length)
+                return
+            }
             if message.body.jobForm == .dead {
                 end.summary.attempts = DeadReceipt.attempts(in: message.body.headers)
             }
-            ends[sequence] = end
+            found.ends[sequence] = end
         }
         if isRead != true { context.cache.retryLater(self) }
         return isRead == true
@@ -87,7 +97,7 @@ extension TopicConsumers {
         of sequences: [Sequence],
         _ reader: JobReader,
         while isWanted: @escaping () -> Bool,
-        completion: @escaping ([Sequence: EndedJob]) -> Void
+        completion: @escaping (Cancellations) -> Void
     ) {
         context.scheduler.wake(
             CancelReader(sequences, reader, in: self, while: isWanted, completion: completion)

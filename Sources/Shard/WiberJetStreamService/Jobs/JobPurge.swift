@@ -12,10 +12,8 @@ import WiberTopic
 /// Unlike the purge of a topic, it leaves the running jobs their places, unless it is asked to
 /// remove them. Each small batch waits for its commit, so that the jobs of other keys go on.
 final class JobPurge {
-    private typealias Row = (sequence: Sequence, length: UInt32)
-
     /// The most jobs of one pass, which limits its memory and its time.
-    private static let rowsMax = 32_768
+    private static let passMax = 8_192
     private static let batchMax = 2 * EndedJob.countMax
 
     private let options: QueuePurgeRequest
@@ -23,15 +21,13 @@ final class JobPurge {
     private let topic: StoredJobs
     private let completion: (QueuePurge) -> Void
     private var total = QueuePurge()
-    /// The messages that are being purged, which later are those that have moved meanwhile.
+    /// The messages that no pass has taken yet, which later are those that have moved meanwhile.
     private var range = Sequence.zero..<Sequence.zero
     /// The timestamp of the last message before the purge.
     private var lastTime = Timestamp.zero
     private var watch: JobMover.Watch?
-    private var rows: ArraySlice<Row> = []
-    private var isLastPass = false
-    /// The running jobs of this pass, which a further pass over the range would count again.
-    private var cancelingCount: UInt64 = 0
+    /// The remaining jobs of this pass.
+    private var jobs: ArraySlice<Sequence> = []
 
     init(
         _ options: QueuePurgeRequest,
@@ -60,99 +56,88 @@ final class JobPurge {
         task.wait(until: { [topic] in topic.end >= sequences.upperBound }, then: beginPass)
     }
 
+    /// Takes the next jobs in the order of the log, so that no pass reads a page again.
     private func beginPass() {
-        let walks =
-            task.key.isEmpty
-            ? [SubjectScan(pattern: Array(">".utf8), for: .all)]
-            : [.delayed, nil, .dead].map(topic.list)
-        cancelingCount = 0
-        topic.scan(walks, in: range) { [self] messages in
-            let form = JobForm(subject: messages.subject)
-            if Mutant.keyPurgeSkipsDelayed.isOn, form == .delayed { return true }
-            if [nil, .delayed, .dead].contains(form) { collect(messages) }
-            return rows.count < Self.rowsMax
-        } then: { [self] in
-            isLastPass = rows.count < Self.rowsMax
-            rows.sort { $0.sequence < $1.sequence }
-            task.shard.work.charge(steps: rows.count)
+        topic.selectAll(in: range, limit: Self.passMax) { [self] found, end in
+            jobs = found[...]
+            if Mutant.keyPurgeSkipsDelayed.isOn {
+                let delayed = task.groups.withTopic(task.slot) { $0.forms.delayed }
+                jobs = found.filter { !delayed.contains($0) }[...]
+            }
+            range = end..<range.upperBound
             removeBatch()
         }
     }
 
-    private func collect(_ messages: SubjectMessages) {
-        let progress = task.progress
-        messages.forEachRow { sequence, length in
-            guard rows.count < Self.rowsMax else { return }
-            if !options.removesRunning, progress?.job(sequence).phase == .canceling {
-                cancelingCount += 1
-            } else {
-                rows.append((sequence, length))
+    private func removeBatch() {
+        guard !jobs.isEmpty else { return finishPass() }
+        let batch = Array(jobs.prefix(Self.batchMax))
+        jobs = jobs.dropFirst(batch.count)
+        task.extendDeadline()
+        task.readCancels(of: batch) { [self] read in
+            var found = read
+            if Mutant.purgeLeavesNoOutcome.isOn {
+                for job in read.ends.values { found.otherLengths[job.sequence] = job.length }
+                found.ends = [:]
             }
+            remove(batch, found)
         }
     }
 
-    private func removeBatch() {
-        guard !rows.isEmpty else { return finishPass() }
-        let batch = rows.prefix(Self.batchMax)
-        rows = rows.dropFirst(batch.count)
-        task.extendDeadline()
-        if Mutant.purgeLeavesNoOutcome.isOn { return remove(batch, ends: [:]) }
-        task.readCancels(of: batch.map(\.sequence)) { [self] in remove(batch, ends: $0) }
-    }
-
     /// Removes the jobs of a batch that no worker has by now.
-    private func remove(_ batch: ArraySlice<Row>, ends: [Sequence: EndedJob]) {
+    private func remove(_ batch: [Sequence], _ found: Cancellations) {
         if let error = task.refusalOfChanges { return task.fail(error) }
         let broker = task.broker
         guard broker.consumerLog.mayAppend(task.slot) else {
-            return task.later { [self] in remove(batch, ends: ends) }
+            return task.later { [self] in remove(batch, found) }
         }
         task.shard.work.charge(steps: 4 * batch.count)
         broker.backups.finishedJobs.willPerform(.purge(before: range.upperBound), task.slot)
         var leaving: [Sequence] = []
         var canceled: [EndedJob] = []
-        for (row, job) in zip(batch, progress(of: batch)) {
+        for (sequence, job) in zip(batch, progress(of: batch)) {
             switch job.phase {
             case .running where !options.removesRunning, .canceling where !options.removesRunning:
-                task.workers?.cancel(running: row.sequence)
-                cancelingCount += 1
+                if job.phase == .running { task.workers?.cancel(running: sequence) }
+                total.canceling += 1
             case .waiting, .running, .canceling, .retrying, .dead:
-                if var end = ends[row.sequence] {
+                if var end = found.ends[sequence] {
                     if job.attempts > 0 { end.summary.attempts = job.attempts }
                     canceled.append(end)
                     continue
                 }
                 // An imported message has not passed the checks of a publish.
-                broker.purger.remove(row.sequence, length: row.length, task.slot)
-                total.removed += 1
-                leaving.append(row.sequence)
-            case .finished: leaving.append(row.sequence)
+                if let length = found.otherLengths[sequence] {
+                    broker.purger.remove(sequence, length: length, task.slot)
+                    total.removed += 1
+                }
+                leaving.append(sequence)
+            case .finished: leaving.append(sequence)
             }
         }
         let count = broker.jobs.store.remove(canceled, task.slot)
         total.removed += UInt64(count)
         leaving += canceled[..<count].map(\.sequence)
         if broker.consumerLog.mayAppend(task.slot) { broker.retention.logRemovals(task.slot) }
-        let left = Set(canceled[count...].map(\.sequence))
+        let rest = canceled[count...].map(\.sequence)
         task.wait { [topic, leaving] in
             leaving.allSatisfy(topic.isRemoved)
         } then: { [self] in
-            guard !left.isEmpty else { return removeBatch() }
-            let rest = batch.filter { left.contains($0.sequence) }
-            task.later { [self] in remove(rest[...], ends: ends) }
+            guard !rest.isEmpty else { return removeBatch() }
+            task.later { [self] in remove(rest, found) }
         }
     }
 
     /// Returns the progress of jobs, where a form counts as waiting and a leaving one as finished.
     private func progress(
-        of batch: ArraySlice<Row>
+        of batch: [Sequence]
     ) -> [(phase: JobProgress.Phase, attempts: UInt64)] {
         let progress = task.progress
         return task.groups.withTopic(task.slot) { topic in
-            batch.map { row in
-                guard topic.isLive(row.sequence) else { return (.finished, 0) }
-                guard topic.forms.form(of: row.sequence) == nil,
-                    let job = progress?.job(row.sequence)
+            batch.map { sequence in
+                guard topic.isLive(sequence) else { return (.finished, 0) }
+                guard topic.forms.form(of: sequence) == nil,
+                    let job = progress?.job(sequence)
                 else { return (.waiting, 0) }
                 return (job.phase, job.attempts)
             }
@@ -160,8 +145,7 @@ final class JobPurge {
     }
 
     private func finishPass() {
-        guard isLastPass else { return purge(range) }
-        total.canceling += cancelingCount
+        guard range.isEmpty else { return purge(range) }
         if let end = watch?.end, end > range.upperBound { return purge(range.upperBound..<end) }
         freeIDs()
     }

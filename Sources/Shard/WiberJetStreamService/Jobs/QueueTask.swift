@@ -146,12 +146,11 @@ final class QueueTask {
     }
 
     /// Runs a step with the ends that a cancel would give the jobs at some sorted sequences.
-    func readCancels(of sequences: [Sequence], then next: @escaping ([Sequence: EndedJob]) -> Void)
-    {
+    func readCancels(of sequences: [Sequence], then next: @escaping (Cancellations) -> Void) {
         consumers.readCancels(of: sequences, reader) { [self] in
             isActive
-        } completion: { [self] ends in
-            then { next(ends) }
+        } completion: { [self] found in
+            then { next(found) }
         }
     }
 

@@ -87,6 +87,50 @@ struct StoredJobs {
         gather(forms[...], [])
     }
 
+    /// Finds up to `limit` first jobs of a range in any form and phase, oldest first.
+    ///
+    /// `next` also gets the sequence at which the next search begins. It may get no jobs before that.
+    func selectAll(
+        in range: Range<Sequence>,
+        limit: Int,
+        then next: @escaping ([Sequence], _ end: Sequence) -> Void
+    ) {
+        guard !task.key.isEmpty else {
+            let (found, end) = walkLog(in: range, limit: limit)
+            return task.then { next(found, end) }
+        }
+        let phases: [JobProgress.Phase] = [
+            .waiting, .running, .canceling, .retrying, .dead, .finished,
+        ]
+        func gather(_ rest: ArraySlice<JobForm?>, _ found: [Sequence]) {
+            guard let form = rest.first else {
+                let first = Array(found.sorted().prefix(limit))
+                task.shard.work.charge(steps: found.count)
+                return next(first, first.count < limit ? range.upperBound : first[limit - 1].next)
+            }
+            select(form, phases, in: range, limit: limit) { gather(rest.dropFirst(), found + $0) }
+        }
+        gather([.delayed, nil, .dead], [])
+    }
+
+    /// Returns the jobs among the first `limit` messages of a range, and the sequence after those.
+    private func walkLog(in range: Range<Sequence>, limit: Int) -> ([Sequence], end: Sequence) {
+        task.shard.work.charge(steps: limit)
+        return task.groups.withTopic(task.slot) { topic -> ([Sequence], end: Sequence) in
+            var found: [Sequence] = []
+            var next = topic.firstKept(from: range.lowerBound)
+            for _ in 0..<limit {
+                guard next < range.upperBound else { break }
+                switch topic.forms.form(of: next) {
+                case nil, .delayed, .dead: found.append(next)
+                case .schedule, .result, .tasks: break
+                }
+                next = topic.firstKept(from: next.next)
+            }
+            return (found, min(next, range.upperBound))
+        }
+    }
+
     private func selectOfAllKeys(
         _ form: JobForm?,
         _ phases: [JobProgress.Phase],

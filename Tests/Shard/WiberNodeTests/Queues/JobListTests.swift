@@ -78,19 +78,20 @@ struct JobListTests {
         #expect(!desk.pull())
     }
 
-    @Test func `a purge of more jobs than one pass takes them all`() throws {
+    @Test(arguments: [".acme", ""])
+    func `a purge of more jobs than one pass takes them all`(key: String) throws {
         let desk = JobDesk()
         desk.add("first", in: .running)
         let client = desk.harness.natsClient(0)
         let burst = String(repeating: "PUB mail.acme.send 0\r\n\r\n", count: 1_000)
-        for _ in 1...33 {
+        for _ in 1...9 {
             desk.harness.send(client, Array(burst.utf8))
             #expect(!desk.harness.publish(client, "mail.other.send").contains("error"))
         }
-        let purge = try #require(desk.ask(QueuePurge.table, "QUEUE.PURGE.mail.acme"))
-        #expect(purge.removed == 33_000)
+        let purge = try #require(desk.ask(QueuePurge.table, "QUEUE.PURGE.mail" + key))
+        #expect(purge.removed == (key.isEmpty ? 9_009 : 9_000))
         #expect(purge.canceling == 1)
-        #expect(counts(desk) == [0, 0, 1, 0, 33])
+        #expect(counts(desk) == [0, 0, 1, 0, key.isEmpty ? 0 : 9])
     }
 
     @Test func `a purge keeps the schedules, and names those of its key`() {

@@ -1,9 +1,3 @@
-#if canImport(FoundationEssentials)
-import FoundationEssentials
-#else
-import Foundation
-#endif
-
 /// A JSON value of the server's API.
 ///
 /// Settings stay in this form, so an update keeps the fields that this library does not know. A
@@ -17,17 +11,9 @@ enum JSON: Sendable, Equatable {
     case array([JSON])
     case object([String: JSON])
 
-    /// The size of the largest text that is parsed, which fits a message of 64 MiB in base64.
-    private static let sizeMax = 96 << 20
-    /// Decoding takes time in proportion to the number of values times their depth.
-    private static let (valuesMax, depthMax) = (500_000, 32)
-
-    /// Fails unless the bytes are one JSON object.
+    /// Fails unless the bytes are one JSON object within the limits of ``JSONParser``.
     init?(object bytes: some Collection<UInt8>) {
-        guard bytes.count <= Self.sizeMax, Self.isWithinLimits(bytes),
-            let value = try? JSONDecoder().decode(JSON.self, from: Data(bytes)),
-            case .object = value
-        else { return nil }
+        guard let value = JSONParser.parse(Array(bytes)), case .object = value else { return nil }
         self = value
     }
 
@@ -69,46 +55,9 @@ enum JSON: Sendable, Equatable {
     var texts: [String] { elements.compactMap(\.text) }
 
     func payload() throws -> Payload { try .json(self) }
-
-    private static func isWithinLimits(_ bytes: some Collection<UInt8>) -> Bool {
-        var (values, depth, isInText, isEscaped) = (0, 0, false, false)
-        for byte in bytes {
-            switch Unicode.Scalar(byte) {
-            case _ where isEscaped: isEscaped = false
-            case "\"": isInText.toggle()
-            case let letter where isInText: isEscaped = letter == "\\"
-            case "[", "{": (values, depth) = (values + 1, depth + 1)
-            case "]", "}": depth -= 1
-            case ",": values += 1
-            case _: continue
-            }
-            guard values <= valuesMax, depth <= depthMax else { return false }
-        }
-        return true
-    }
 }
 
-extension JSON: Codable {
-    init(from decoder: any Decoder) throws {
-        let value = try decoder.singleValueContainer()
-        // Each failed attempt only means that the value has another type.
-        if value.decodeNil() {
-            self = .null
-        } else if let number = try? value.decode(Int128.self) {
-            self = .integer(number)
-        } else if let text = try? value.decode(String.self) {
-            self = .text(text)
-        } else if let flag = try? value.decode(Bool.self) {
-            self = .flag(flag)
-        } else if let number = try? value.decode(Double.self) {
-            self = .real(number)
-        } else if (try? decoder.unkeyedContainer()) != nil {
-            self = .array(try value.decode([JSON].self))
-        } else {
-            self = .object(try value.decode([String: JSON].self))
-        }
-    }
-
+extension JSON: Encodable {
     func encode(to encoder: any Encoder) throws {
         var value = encoder.singleValueContainer()
         switch self {

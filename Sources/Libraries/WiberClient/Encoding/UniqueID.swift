@@ -7,11 +7,15 @@ enum UniqueID {
     /// Returns 22 random letters and digits.
     static func make() -> String {
         var generator = SystemRandomNumberGenerator()
-        var number: UInt128 = generator.next()
-        let name = (0..<22).map { _ in
-            defer { number /= 62 }
-            return letters[Int(number % 62)]
+        return String(unsafeUninitializedCapacity: 22) { name in
+            // Dividing one number of 128 bits would be much slower.
+            var number: UInt64 = 0
+            for index in 0..<22 {
+                if index.isMultiple(of: 11) { number = generator.next() }
+                name[index] = letters[Int(number % 62)]
+                number /= 62
+            }
+            return 22
         }
-        return String(decoding: name, as: UTF8.self)
     }
 }

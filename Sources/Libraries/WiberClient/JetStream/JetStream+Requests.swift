@@ -72,7 +72,7 @@ extension JetStream {
             } catch let error as WiberError where error.code == .noResponders {
                 throw withoutAPI
             }
-            // A job's result can be valid JSON that the decoder refuses, such as 1e999.
+            // A job's result can be valid JSON that the parser refuses, such as 1e999.
             let bytes = reply.payload.bytes
             guard
                 let json = JSON(object: bytes)

@@ -18,18 +18,6 @@ public struct PublishReceipt: Sendable, Hashable {
 
 /// A message on its way to a topic.
 struct Publication {
-    private struct Acknowledgement: Decodable {
-        struct Refusal: Decodable {}
-
-        let stream: String?
-        let seq: UInt64?
-        let duplicate: Bool?
-        let val: String?
-        let hlc: String?
-        let lamport: String?
-        let error: Refusal?
-    }
-
     let message: Outgoing
     let isRepeatable: Bool
     private let id: String?
@@ -60,28 +48,28 @@ struct Publication {
 
     /// Reads an acknowledgement or throws its error; `nil` if a subscriber sent the reply.
     func receipt(in reply: Message) throws -> PublishReceipt? {
-        guard let ack = try? reply.payload.decode(Acknowledgement.self) else { return nil }
-        if ack.error != nil, let json = JSON(object: reply.payload.bytes),
-            json["error"]["err_code"] != .null,
-            let error = WiberError(response: json, to: "the message on '\(message.subject)'")
-        {
+        guard let ack = JSON(object: reply.payload.bytes) else { return nil }
+        if ack["error"] != .null {
+            guard ack["error"]["err_code"] != .null,
+                let error = WiberError(response: ack, to: "the message on '\(message.subject)'")
+            else { return nil }
             if error.serverCode == WiberError.badRequestCode {
                 client.causalClock.forgetIfRefused(error)
             }
             throw error.serverCode == WiberError.duplicateInProgressCode
                 ? error.afterSending : error
         }
-        guard ack.error == nil, let topic = ack.stream, let sequence = ack.seq else { return nil }
-        if let time = ack.hlc.flatMap({ UInt64($0) }) {
-            let lamport = ack.lamport.flatMap { UInt64($0) } ?? 0
+        guard let topic = ack["stream"].text, let sequence = ack["seq"].number else { return nil }
+        if let time = ack["hlc"].text.flatMap({ UInt64($0) }) {
+            let lamport = ack["lamport"].text.flatMap { UInt64($0) } ?? 0
             client.causalClock.merge(CausalPosition(time: time, lamport: lamport))
         }
         return PublishReceipt(
             topic: topic,
             sequence: sequence,
-            isDuplicate: ack.duplicate ?? false,
+            isDuplicate: ack["duplicate"].flag ?? false,
             jobID: reply.headers["Wiber-Job-Id"] ?? id ?? "@\(sequence)",
-            counterValue: ack.val
+            counterValue: ack["val"].text
         )
     }
 }

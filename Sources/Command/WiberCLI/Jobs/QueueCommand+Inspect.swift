@@ -81,6 +81,11 @@ extension QueueCommand {
     }
 
     struct List: AsyncParsableCommand {
+        private typealias Answer = (name: String, result: Result<Overview, any Error>)
+
+        /// The number of queues that are asked at once.
+        private static let requestsMax = 16
+
         static let configuration = CommandConfiguration(
             commandName: "ls",
             abstract: "List the queues, and count their jobs.",
@@ -112,27 +117,16 @@ extension QueueCommand {
         private func list(_ topics: [TopicReport], _ server: WiberClient) async throws {
             var queues: [Overview] = []
             var missing: [(name: String, failure: APIFailure)] = []
-            let sources = Dictionary(grouping: topics) { $0.queue?.deadQueue }
             for topic in topics {
-                if let reason = topic.inertReason {
-                    Terminal.printError(
-                        Terminal.safe("Queue \(topic.name) is not listed. \(reason)")
-                    )
-                    continue
-                }
+                guard let reason = topic.inertReason else { continue }
+                Terminal.printError(Terminal.safe("Queue \(topic.name) is not listed. \(reason)"))
+            }
+            for (name, result) in await Self.overviews(of: topics, server) {
                 do {
-                    let names = sources[topic.name]?.map(\.name) ?? []
-                    queues.append(
-                        try await Overview(
-                            of: topic.name,
-                            topic: topic,
-                            sources: names,
-                            with: server
-                        )
-                    )
+                    queues.append(try result.get())
                 } catch {
                     guard let failure = ClientError(reporting: error)?.failure else { throw error }
-                    if failure.code != .noTopic { missing.append((topic.name, failure)) }
+                    if failure.code != .noTopic { missing.append((name, failure)) }
                 }
             }
             // The text for an empty list would deny the inert queues.
@@ -141,6 +135,38 @@ extension QueueCommand {
             guard let failure = missing.first?.failure else { return }
             let names = Terminal.safe(missing.map(\.name).joined(separator: ", "))
             throw ClientError.failed(failure.code, "The list lacks \(names). \(failure.error)")
+        }
+
+        /// Asks for several active queues at a time, and returns the answers in their order.
+        private static func overviews(
+            of topics: [TopicReport],
+            _ server: WiberClient
+        ) async -> [Answer] {
+            let sources = Dictionary(grouping: topics) { $0.queue?.deadQueue }
+            return await withTaskGroup(of: (Int, Answer).self) { group in
+                var answers: [(Int, Answer)] = []
+                for (index, topic) in topics.filter({ $0.inertReason == nil }).enumerated() {
+                    if index >= requestsMax, let done = await group.next() { answers.append(done) }
+                    let names = sources[topic.name]?.map(\.name) ?? []
+                    group.addTask { (index, await answer(for: topic, sources: names, server)) }
+                }
+                for await done in group { answers.append(done) }
+                return answers.sorted { $0.0 < $1.0 }.map(\.1)
+            }
+        }
+
+        private static func answer(
+            for topic: TopicReport,
+            sources: [String],
+            _ server: WiberClient
+        ) async -> Answer {
+            let name = topic.name
+            do {
+                let queue = try await Overview(of: name, topic: topic, sources: sources, with: server)
+                return (name, .success(queue))
+            } catch {
+                return (name, .failure(error))
+            }
         }
 
         private func print(_ queues: [Overview]) {

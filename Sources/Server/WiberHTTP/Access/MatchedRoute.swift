@@ -25,7 +25,9 @@ struct MatchedRoute: Sendable {
             return
         }
         self.name = name
-        access = API.rows[name]?.access ?? .administer
-        options = API.rows[name]?.options ?? []
+        // A probe must not wait while the table of all rows is built.
+        let row = HealthRoutes.rows.first { $0.name == name } ?? API.rows[name]
+        access = row?.access ?? .administer
+        options = row?.options ?? []
     }
 }

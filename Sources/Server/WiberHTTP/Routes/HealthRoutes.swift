@@ -10,10 +10,12 @@ import WiberNIO
 /// Each answers 200, or 503 with the reason. If authentication is on, only the users who oversee
 /// the cluster get the reason.
 struct HealthRoutes: Sendable {
-    /// The paths of the probes.
-    static let paths = [API.monitoring.healthz, API.monitoring.livez, API.monitoring.readyz].map(
-        \.row.path
+    /// The rows of the probes.
+    static let rows = [API.monitoring.healthz, API.monitoring.livez, API.monitoring.readyz].map(
+        \.row
     )
+    /// The paths of the probes.
+    static let paths = rows.map(\.path)
 
     let host: ShardHost
     let requests: RequestCounts

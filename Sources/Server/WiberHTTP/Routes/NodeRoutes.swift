@@ -42,6 +42,8 @@ package struct NodeRoutes: Sendable {
     let configuration: ConfigurationState
     let reload: HostQueryService.Reload
     let extraMetrics: @Sendable () -> [Metric]
+    private let remote: RemoteDocuments
+    private let access: AccessControl
 
     package init(
         host: ShardHost,
@@ -69,17 +71,31 @@ package struct NodeRoutes: Sendable {
         self.configuration = configuration
         self.reload = reload
         self.extraMetrics = extraMetrics
-    }
-
-    package var router: Router<BasicRequestContext> {
-        let router = Router(options: .autoGenerateHeadEndpoints)
-        let remote = RemoteDocuments(host: host, node: node.name)
+        remote = RemoteDocuments(host: host, node: node.name)
         let logins = Logins(
             authenticator: host.authenticator,
             cookieName: "wiber_session_\(node.name.inURL)_\(node.httpPort)",
             audit: audit
         )
-        let access = AccessControl(logins: logins, tickets: remote.tickets, settings: settings)
+        access = AccessControl(logins: logins, tickets: remote.tickets, settings: settings)
+    }
+
+    /// A router with all routes.
+    package var router: Router<BasicRequestContext> {
+        let router = makeRouter()
+        addHandlers(to: APIRouter(router))
+        return router
+    }
+
+    /// A router with the same rules that has only the health probes.
+    package var probeRouter: Router<BasicRequestContext> {
+        let router = makeRouter()
+        HealthRoutes(host: host, requests: requests).add(to: APIRouter(router))
+        return router
+    }
+
+    private func makeRouter() -> Router<BasicRequestContext> {
+        let router = Router(options: .autoGenerateHeadEndpoints)
         router.add(middleware: access)
         router.add(middleware: RequestLimit())
         router.add(
@@ -91,15 +107,10 @@ package struct NodeRoutes: Sendable {
         router.add(middleware: UnknownAccountGuard(host: host))
         router.add(middleware: BodyBudget(host: host))
         router.add(middleware: ResponseBudget(host: host))
-        addHandlers(to: APIRouter(router), access, remote)
         return router
     }
 
-    private func addHandlers(
-        to router: APIRouter,
-        _ access: AccessControl,
-        _ remote: RemoteDocuments
-    ) {
+    private func addHandlers(to router: APIRouter) {
         let logins = access.logins
         LoginRoutes(logins: logins, isEncrypted: host.tls.http != nil).add(to: router)
         console?(router) { access.isMonitoringOnly }

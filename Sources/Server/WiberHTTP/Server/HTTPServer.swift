@@ -21,13 +21,15 @@ package final class HTTPServer: Sendable {
 
     /// Starts listening, and returns the port once requests are answered.
     ///
-    /// The router is built for the first request, because it would take a fifth of a node's start.
+    /// A router is built for its first request, because it would take a quarter of a node's start.
+    /// The small router `probes` gets the plain health probes, which a new node gets first.
     /// `host` supplies the certificates, and the limits before authentication.
     ///
     /// - Throws: ``ListenError`` if the port cannot be bound.
     @discardableResult
     package func start(
         _ router: @escaping @Sendable () -> Router<BasicRequestContext>,
+        probes: (@Sendable () -> Router<BasicRequestContext>)? = nil,
         at address: ListenAddress,
         securedBy host: ShardHost? = nil
     ) async throws -> Int {
@@ -37,7 +39,7 @@ package final class HTTPServer: Sendable {
         // This thread only accepts connections, and answers probes without credentials.
         let listener = host == nil ? nil : RequestExecutor()
         let application = Application(
-            responder: LazyResponder(router),
+            responder: LazyResponder(router, probes: probes.map { LazyResponder($0) }),
             server: HTTPServerBuilder {
                 HTTPChannel(host: host, connections: connections, listener: listener, responder: $0)
             },
@@ -74,12 +76,20 @@ package final class HTTPServer: Sendable {
 private final class LazyResponder: HTTPResponder {
     private let makeRouter: @Sendable () -> Router<BasicRequestContext>
     private let responder = Mutex<RouterResponder<BasicRequestContext>?>(nil)
+    private let probes: LazyResponder?
 
-    init(_ makeRouter: @escaping @Sendable () -> Router<BasicRequestContext>) {
+    init(
+        _ makeRouter: @escaping @Sendable () -> Router<BasicRequestContext>,
+        probes: LazyResponder? = nil
+    ) {
         self.makeRouter = makeRouter
+        self.probes = probes
     }
 
     func respond(to request: Request, context: BasicRequestContext) async throws -> Response {
+        if let probes, request.isPlainProbe {
+            return try await probes.respond(to: request, context: context)
+        }
         let built = responder.withLock { responder in
             let built = responder ?? makeRouter().buildResponder()
             responder = built

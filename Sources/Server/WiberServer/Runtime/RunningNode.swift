@@ -198,8 +198,10 @@ struct RunningNode: Sendable {
             }
         var httpAddress = httpHost.map { HostPort(host: $0, port: address.httpPort) }
         if let wanted = httpAddress {
+            let routes = routes
             httpAddress?.port = try await http.start(
-                { [routes] in routes.router },
+                { routes.router },
+                probes: { routes.probeRouter },
                 at: ListenAddress(host: wanted.host, port: wanted.port, purpose: .http),
                 securedBy: host
             )

@@ -5,6 +5,19 @@ import WiberSettings
 import Yams
 
 extension ConfigurationParser {
+    private static let settingPaths: [[String]] = TopicSetting.all.map {
+        $0.path.split(separator: ".").map(String.init)
+    }
+    /// The first parts of the paths of a topic's settings, in the order of the table.
+    private static let settingKeys: [String] = settingPaths.reduce(into: []) { keys, path in
+        if !keys.contains(path[0]) { keys.append(path[0]) }
+    }
+    /// The keys that have a block of settings, each with the names in it.
+    private static let settingBlocks: [(key: String, names: [String])] = settingKeys.compactMap { key in
+        let names: [String] = settingPaths.filter { $0.count == 2 && $0[0] == key }.map { $0[1] }
+        return names.isEmpty ? nil : (key, names)
+    }
+
     mutating func parseTopics(_ fields: [String: Node], nodes: Int) -> [TopicConfiguration] {
         guard let list = reader.list(fields["topics"], "topics") else { return [] }
         var topics: [TopicConfiguration] = []
@@ -134,13 +147,10 @@ extension ConfigurationParser {
         _ what: String,
         others: [String]
     ) -> (changes: TopicChanges, nodes: [String: Node])? {
-        let paths = (TopicSetting.all.map(\.path) + others).map { $0.split(separator: ".") }
-        var keys: [String] = []
-        for path in paths where !keys.contains(String(path[0])) { keys.append(String(path[0])) }
+        let keys = Self.settingKeys + others.filter { !Self.settingKeys.contains($0) }
         guard var nodes = reader.fields(node, what, known: keys) else { return nil }
-        for key in keys {
-            let known = paths.filter { $0.count == 2 && $0[0] == key }.map { String($0[1]) }
-            guard !known.isEmpty, let block = nodes[key] else { continue }
+        for (key, known) in Self.settingBlocks {
+            guard let block = nodes[key] else { continue }
             for (name, value) in reader.fields(block, key, known: known) ?? [:] {
                 nodes["\(key).\(name)"] = value
             }

@@ -120,21 +120,28 @@ package final class Controller {
         if groups.meta.isLeader { _ = requestTopic(topic) }
     }
 
-    /// Creates the next configured topic that is missing, unless a user has deleted it.
+    /// Proposes the next configured topics that are missing, unless a user has deleted them.
     private func createConfiguredTopics() {
         guard meta.mayDecide, meta.state.isFormed,
             !placement.awaitsZones(electedAt: groups.meta.electedAt)
         else { return }
+        // Planning copies the table of topics, so only a large table gets large batches.
+        var remaining = max(1, min(Self.topicBatchMax, meta.state.topicCount / 8))
+        defer { placement.plannedMeta = nil }
         // The search continues after the last new topic, or thousands would take quadratic time.
         let topics = shard.configuration.topics
+        let start = nextConfigured
         for step in topics.indices {
-            let position = (nextConfigured + step) % topics.count
+            let position = (start + step) % topics.count
             let name = topics[position].qualifiedName
             guard groups.slotOfName[name] == nil, meta.state.group(named: name) == nil,
-                !topicSync.deletedByCommand.contains(name), create(topics[position])
+                !topicSync.deletedByCommand.contains(name)
             else { continue }
+            if remaining > 1, case nil = placement.plannedMeta { placement.plannedMeta = meta.state }
+            guard create(topics[position]) else { continue }
             nextConfigured = position + 1
-            return
+            remaining -= 1
+            guard remaining > 0 else { return }
         }
     }
 

@@ -22,6 +22,8 @@ package final class MetaStore {
     ///
     /// There are only a few such entries before the meta group has a stable leader.
     static let unappliedEntriesMax: UInt64 = 1_024
+    /// The most unapplied entries that ``stateWithNodesInLog`` inspects, which are two batches.
+    private static let topicEntriesMax: UInt64 = 128
 
     /// The result of all meta entries that this node has applied.
     package private(set) var state = MetaState()
@@ -32,6 +34,8 @@ package final class MetaStore {
     package private(set) var userJournal = UserJournal()
     /// The last value of ``stateInLog``, with the log positions for which it is valid.
     private var cachedStateInLog: (applied: LogIndex, end: EntryID, state: MetaState)?
+    /// The last log entries that were found to change only topics.
+    private var topicEntries: (after: LogIndex, end: EntryID)?
     /// Whether the meta leader must reconsider its proposals.
     private var mustDecide = true
     private var checkPacer = CheckPacer()
@@ -91,16 +95,23 @@ package final class MetaStore {
 
     /// A state with the same nodes as ``stateInLog``, whose topics may be older.
     ///
-    /// Every new topic's election reads this while the next topic is being created. Applying that
-    /// entry would copy the table of topics.
+    /// Every new topic's election reads this while the next topics are being created. Applying
+    /// those entries would copy the table of topics.
     var stateWithNodesInLog: MetaState {
-        let (applied, end) = (groups.meta.applied, groups.meta.lastEntry.index)
-        guard end > applied, end.rawValue - applied.rawValue <= 4 else { return stateInLog }
+        let applied = groups.meta.applied
+        let last = groups.meta.lastEntry
+        let end = last.index
+        guard end > applied, end.rawValue - applied.rawValue <= Self.topicEntriesMax else {
+            return stateInLog
+        }
+        if let known = topicEntries, known.after <= applied, known.end == last { return state }
         let areNodesUnchanged = (applied.rawValue + 1...end.rawValue).allSatisfy { index in
             let chunk = log.groups.chunk(.meta, at: LogIndex(index))
             return chunk.flatMap { MetaCommand($0) }?.changesOnlyTopic == true
         }
-        return areNodesUnchanged ? state : stateInLog
+        guard areNodesUnchanged else { return stateInLog }
+        topicEntries = (applied, last)
+        return state
     }
 
     private func stateInLog(after applied: LogIndex) -> MetaState {
@@ -164,7 +175,10 @@ package final class MetaStore {
     }
 
     /// Discards the cached ``stateInLog``, because a log has been replaced.
-    package func invalidateCache() { cachedStateInLog = nil }
+    package func invalidateCache() {
+        cachedStateInLog = nil
+        topicEntries = nil
+    }
 
     // MARK: Proposing
 

@@ -18,4 +18,15 @@ struct NewClusterReadinessTests {
         #expect(harness.run { harness.machines.contains(where: isReady) })
         #expect(harness.machines.first(where: isReady)?.core?.topicJSON("orders") != nil)
     }
+
+    @Test func `configured topics that are created in batches spread over the nodes`() throws {
+        var options = NodeHarness.Options()
+        options.nodes = 3
+        options.topics = (1...48).map { TopicConfiguration(name: ByteString("t\($0)"), replicas: 1) }
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.machines[0].core?.meta.allTopics.count == 48 })
+        let topics = try #require(harness.machines[0].core?.meta.allTopics)
+        let nodes = topics.flatMap { $0.replicas.map(\.node) }
+        #expect(Set(nodes).map { node in nodes.count { $0 == node } } == [16, 16, 16])
+    }
 }

@@ -137,7 +137,9 @@ package final class Controller {
             guard groups.slotOfName[name] == nil, meta.state.group(named: name) == nil,
                 !topicSync.deletedByCommand.contains(name)
             else { continue }
-            if remaining > 1, case nil = placement.plannedMeta { placement.plannedMeta = meta.state }
+            if remaining > 1, case nil = placement.plannedMeta {
+                placement.plannedMeta = meta.state
+            }
             guard create(topics[position]) else { continue }
             nextConfigured = position + 1
             remaining -= 1

@@ -162,7 +162,12 @@ extension QueueCommand {
         ) async -> Answer {
             let name = topic.name
             do {
-                let queue = try await Overview(of: name, topic: topic, sources: sources, with: server)
+                let queue = try await Overview(
+                    of: name,
+                    topic: topic,
+                    sources: sources,
+                    with: server
+                )
                 return (name, .success(queue))
             } catch {
                 return (name, .failure(error))

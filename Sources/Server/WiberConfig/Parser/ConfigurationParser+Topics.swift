@@ -13,7 +13,8 @@ extension ConfigurationParser {
         if !keys.contains(path[0]) { keys.append(path[0]) }
     }
     /// The keys that have a block of settings, each with the names in it.
-    private static let settingBlocks: [(key: String, names: [String])] = settingKeys.compactMap { key in
+    private static let settingBlocks: [(key: String, names: [String])] = settingKeys.compactMap {
+        key in
         let names: [String] = settingPaths.filter { $0.count == 2 && $0[0] == key }.map { $0[1] }
         return names.isEmpty ? nil : (key, names)
     }

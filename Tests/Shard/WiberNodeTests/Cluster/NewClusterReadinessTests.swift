@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberMeta
 
 @testable import WiberNode
 
@@ -22,7 +23,9 @@ struct NewClusterReadinessTests {
     @Test func `configured topics that are created in batches spread over the nodes`() throws {
         var options = NodeHarness.Options()
         options.nodes = 3
-        options.topics = (1...48).map { TopicConfiguration(name: ByteString("t\($0)"), replicas: 1) }
+        options.topics = (1...48).map {
+            TopicConfiguration(name: ByteString("t\($0)"), replicas: 1)
+        }
         let harness = NodeHarness(options)
         #expect(harness.run { harness.machines[0].core?.meta.allTopics.count == 48 })
         let topics = try #require(harness.machines[0].core?.meta.allTopics)

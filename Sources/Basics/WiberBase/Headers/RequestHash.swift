@@ -34,7 +34,9 @@ public enum RequestHash {
 
     /// Returns the hash of a message with a client's ID, or zero if it has none.
     public static func of(_ body: MessageBody) -> UInt32 {
+        // Most blocks lack even the first letter of the name, which one pass over them shows.
         guard body.id != nil, body.internalID == nil, let headers = body.headers,
+            ByteSearch.firstIndex(of: Header.requestHash.utf8[0], in: headers, from: 0) != nil,
             let text = NATSHeaders.value(of: .requestHash, in: headers)
         else { return 0 }
         return UInt32(String(decoding: text, as: UTF8.self), radix: 16) ?? 0

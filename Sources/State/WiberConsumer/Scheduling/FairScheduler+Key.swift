@@ -84,6 +84,23 @@ extension FairScheduler {
         return ownLimits[hash] ?? KeyLimits()
     }
 
+    func weight(of slot: Int) -> UInt8 {
+        keys[slot].hasRecord && !Mutant.keyWeightIgnored.isOn ? limits(of: slot).weight : 1
+    }
+
+    /// Returns a key's weight, and its messages in flight that do not wait for another turn.
+    ///
+    /// An ordered key has a turn only while none of its messages is running.
+    func load(of slot: Int) -> FairLines.Load {
+        var load = FairLines.Load(weight: weight(of: slot))
+        guard !settings.keepsKeyOrder, batches == nil, !Mutant.keyKeepsTurn.isOn else {
+            return load
+        }
+        let inFlight = keys[slot].inFlight
+        load.running = inFlight - min(inFlight, UInt32(clamping: retries.count(of: slot)))
+        return load
+    }
+
     func isFull(_ slot: Int) -> Bool {
         if batches != nil { return keys[slot].inFlight > 0 }
         guard var most = limits(of: slot).inFlightMax(in: settings), keys[slot].hasLimits else {

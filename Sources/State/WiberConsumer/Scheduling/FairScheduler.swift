@@ -4,9 +4,9 @@ import WiberBase
 ///
 /// The keys that have a message and are within their limits take turns, one message at a time. A key
 /// stands in the line of its most urgent message, and goes to its end after as many turns as its
-/// weight allows (docs/design/consumers.md#limits-and-weights). At a turn, a redelivery goes first,
-/// which in a job queue holds only within its priority. Messages without a key take their turns
-/// together, and have no limits.
+/// weight allows (docs/design/consumers.md#limits-and-weights). A key with more than its share of the
+/// running messages lets the others pass. At a turn, a redelivery goes first, which in a job queue
+/// holds only within its priority. Messages without a key share their turns, and have no limits.
 struct FairScheduler {
     /// A message whose turn it is.
     struct Turn {
@@ -63,7 +63,7 @@ struct FairScheduler {
     /// The due entries of the ``RetryTable``, which need a place.
     private(set) var due: RetryLists
     /// The keys that may have a turn, by level, and those among them that have a redelivery.
-    private var ready = WaitingLines()
+    private var ready = FairLines()
     private var retrying = WaitingLines()
     private var share = PriorityShare()
     private var round = (number: UInt32(1), turnsLeft: FairScheduler.sortedKeyCount)
@@ -226,6 +226,9 @@ struct FairScheduler {
 
     // MARK: Turns
 
+    /// Lets the keys with more than their share of the running messages give up the next turn.
+    mutating func passOverBusyKeys() { ready.passOverBusyMembers() }
+
     /// Returns the message whose turn it is; without `allowsFirst`, only a redelivery has one.
     ///
     /// The message may have been deleted or acknowledged, in which case the caller discards it.
@@ -271,8 +274,7 @@ struct FairScheduler {
             keys[slot].share.didChoose(turn.level, among: competingLevels(of: slot))
         }
         if keys[slot].hasRecord {
-            keys[slot].usedTurns = (keys[slot].usedTurns + 1) % limits(of: slot).weight
-            if Mutant.keyWeightIgnored.isOn { keys[slot].usedTurns = 0 }
+            keys[slot].usedTurns = (keys[slot].usedTurns + 1) % weight(of: slot)
         }
         if turn.isRetry {
             if !turn.continuesBatch { removeRetry(of: turn) }
@@ -300,7 +302,7 @@ struct FairScheduler {
         let entry = KeyQueues.Entry(sequence: sequence, seconds: message.before.seconds)
         queues.putBack(entry, into: slot * levelCount + Int(message.level))
         (share, keys[slot].share) = (message.before.share, message.before.ownShare)
-        keys[slot].usedTurns = message.usedTurnsBefore % limits(of: slot).weight
+        keys[slot].usedTurns = message.usedTurnsBefore % weight(of: slot)
         close(sequence, now: now)
         ready.moveToFront(slot)
     }
@@ -316,10 +318,7 @@ struct FairScheduler {
             let served = ready.members(ofLine: line)
                 .filter { keys[$0].round == round.number && keys[$0].usedTurns == 0 }
                 .map { (start: nextWaiting(of: $0)?.entry.sequence ?? .zero, slot: $0) }
-            for (_, slot) in served.sorted(by: { $0.start < $1.start }) {
-                ready.remove(slot)
-                ready.add(slot, toLine: line)
-            }
+            for (_, slot) in served.sorted(by: { $0.start < $1.start }) { ready.moveToEnd(slot) }
         }
     }
 
@@ -375,7 +374,7 @@ struct FairScheduler {
         if hasRetry { retrying.add(slot) } else { retrying.remove(slot) }
         // A key keeps the rest of its turns while a limit holds it back.
         let resumes = keys[slot].usedTurns > 0 && !ready.contains(slot)
-        ready.add(slot, toLine: levels.trailingZeroBitCount)
+        ready.add(slot, toLine: levels.trailingZeroBitCount, load(of: slot))
         if resumes { ready.moveToFront(slot) }
     }
 
@@ -482,6 +481,7 @@ extension FairScheduler {
             invariant(key.isUsed || isIdle, "the free slot \(slot) has messages")
         }
         if let batches { checkCount("jobs in batches", kept: batches.count, found: taken.count) }
+        ready.checkConsistency(load: load)
         retries.checkConsistency()
         due.checkConsistency()
         checkCount("keys", kept: keyCount, found: keys.count(where: \.isUsed))

@@ -188,6 +188,7 @@ final class ReadAhead {
     ) -> DeliveryStep? {
         // Without the keys of all messages in flight, a turn could exceed a limit.
         guard knowsOpenKeys else { return .stop(stopForKeys) }
+        scheduler.passOverBusyKeys()
         guard let turn = scheduler.next(allowsFirst: obstacle == nil && headStartEnd == nil) else {
             if let obstacle { return .stop(obstacle) }
             if hasWork || isReading { return .stop(hasWork ? .yielded : .reading) }

@@ -50,14 +50,27 @@ struct TurnOrderTests {
         create()
         setWeight(3, of: "a")
         for _ in 0..<40 { rig.publish("a", "b", "c") }
-        #expect(pull(7).joined() == "aaabcaa")
-        #expect(pull(4).joined() == "abca")
+        #expect(pull(10).joined() == "aabacbaaac")
         try rig.failOver()
         #expect(pull(50).count { $0 == "a" } == 30)
         #expect(rig.dispatcher.keyReport(rig.host).overrides.map(\.ownWeight) == [3])
         setWeight(1, of: "a")
-        #expect(pull(9).count { $0 == "a" } == 3)
+        // The key now has more than its share of the running jobs.
+        #expect(pull(9).count { $0 == "a" } == 0)
         #expect(rig.log["C"]?.progress.keyRecords.isEmpty == true)
+    }
+
+    @Test func `a key with long jobs gets its share of the workers, and then the idle ones`() {
+        create(isJobQueue: false)
+        setWeight(3, of: "b")
+        publish("a", times: 20)
+        publish("b", times: 30)
+        #expect(pull(8).count { $0 == "a" } == 2)
+        for finished: UInt64 in 21...44 {
+            rig.ack(finished)
+            #expect(pull(1) == ["b"])
+        }
+        #expect(pull(5).joined() == "aaaaa")
     }
 
     @Test func `a key at its limit keeps the rest of its turns, and holds back no other`() {

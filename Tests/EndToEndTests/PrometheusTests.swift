@@ -92,6 +92,7 @@ extension EndToEnd {
 
         @Test func `every metric in the rules and the dashboard exists`() throws {
             let (cluster, _) = try startCluster()
+            try #require(cluster.nodes[0].run("queue add mail").isSuccess)
             let text = try file(Self.rules) + file(Self.dashboard)
             var missing = Set(text.matches(of: /(?:wiber|process)_[a-z_]+/).map { String($0.0) })
             #expect(missing.count > 20)

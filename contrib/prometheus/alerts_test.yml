@@ -171,6 +171,71 @@ tests:
               summary: "a:8222 disconnected a slow consumer."
               description: "The client did not read its messages in time. See `/connz?state=closed` on the node."
 
+  - name: a queue alerts if over a tenth of its jobs wait long
+    interval: 1m
+    input_series:
+      - series: 'wiber_queue_wait_seconds_bucket{job="wiber",queue="mail",le="300"}'
+        values: 0+80x30
+      - series: 'wiber_queue_wait_seconds_bucket{job="wiber",queue="mail",le="900"}'
+        values: 0+100x30
+      - series: 'wiber_queue_wait_seconds_bucket{job="wiber",queue="mail",le="+Inf"}'
+        values: 0+100x30
+      - series: 'wiber_queue_wait_seconds_bucket{job="wiber",queue="bills",le="300"}'
+        values: 0+95x30
+      - series: 'wiber_queue_wait_seconds_bucket{job="wiber",queue="bills",le="900"}'
+        values: 0+100x30
+      - series: 'wiber_queue_wait_seconds_bucket{job="wiber",queue="bills",le="+Inf"}'
+        values: 0+100x30
+    alert_rule_test:
+      - { eval_time: 10m, alertname: WiberJobsWaitLong, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: WiberJobsWaitLong
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, queue: mail }
+            exp_annotations:
+              summary: "Jobs wait long in the queue mail."
+              description: "Over a tenth wait more than 5 minutes. Add workers, or see `wiber queue info` for a limit."
+
+  - name: a queue alerts if more attempts fail than succeed, in its own account
+    interval: 1m
+    input_series:
+      - series: 'wiber_queue_failed_attempts_total{job="wiber",account="shop",queue="mail"}'
+        values: 0+10x30
+      - series: 'wiber_consumer_messages_total{job="wiber",account="shop",topic="mail",outcome="acknowledged"}'
+        values: 0x30
+      - series: 'wiber_queue_failed_attempts_total{job="wiber",queue="mail"}'
+        values: 0+10x30
+      - series: 'wiber_consumer_messages_total{job="wiber",topic="mail",outcome="acknowledged"}'
+        values: 0+90x30
+    alert_rule_test:
+      - { eval_time: 10m, alertname: WiberJobsFailing, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: WiberJobsFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, account: shop, queue: mail }
+            exp_annotations:
+              summary: "Most attempts fail in the queue mail."
+              description: "Check the logs of the workers. `wiber queue info` counts the retrying and the dead jobs."
+
+  - name: a lag of over an hour alerts, except for an MQTT session
+    interval: 1m
+    input_series:
+      - series: 'wiber_consumer_lag_seconds{job="wiber",topic="orders",consumer="audit"}'
+        values: 4000+60x30
+      - series: 'wiber_consumer_lag_seconds{job="wiber",topic="orders",consumer="mail"}'
+        values: 5x30
+      - series: 'wiber_consumer_lag_seconds{job="wiber",topic="$MQTT_msgs",consumer="sensor"}'
+        values: 4000+60x30
+    alert_rule_test:
+      - { eval_time: 10m, alertname: WiberConsumerLagging, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: WiberConsumerLagging
+        exp_alerts:
+          - exp_labels: { severity: info, job: wiber, topic: orders, consumer: audit }
+            exp_annotations:
+              summary: "The consumer audit of orders is over an hour behind."
+              description: "`wiber consumer info` shows why its oldest message is not finished."
+
   - name: a disk alerts if it will reach the reserve within four hours
     interval: 1m
     input_series:

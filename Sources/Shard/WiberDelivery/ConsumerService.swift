@@ -48,6 +48,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
     /// Cluster time minus monotonic time after the last step, in nanoseconds modulo 2^64.
     private var clockOffset: UInt64 = 0
     private var check = DeliveryCheck()
+    private let lagMeter: LagMeter
 
     /// Creates the service on top of the lower layers.
     package init(
@@ -72,6 +73,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         consumerLog = broker.consumerLog
         scheduler = context.scheduler
         directGets = DirectGets(context)
+        lagMeter = LagMeter(context)
         broker.connect(to: self)
         broker.jobs.taskRunner.claim = { [unowned self] in self[$1]?.claim(on: $0) ?? .heldInOrder }
         cluster.reports.troubles.findUnmatched = { [unowned self] in
@@ -395,33 +397,51 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         ]
     }
 
-    /// The backlog and the outcomes of each logged consumer, up to a limit on the number of series.
-    private var labelledMetrics: [Metric] {
-        var (pending, ackPending, ended) = ([Metric](), [Metric](), [Metric]())
+    /// Updates the lags that ``metrics`` reports, which can start disk reads.
+    package func measureLags() { lagMeter.measure(labelledConsumers) }
+
+    /// The logged consumers that get series of their own.
+    private var labelledConsumers: [ConsumerRunner] {
+        var consumers: [ConsumerRunner] = []
         for case let topic? in topics where topic.count > 0 {
-            guard pending.count < Self.labelledConsumersMax else { break }
+            guard consumers.count < Self.labelledConsumersMax else { break }
             let logged = topic.sorted.lazy.filter { !$0.isVolatile }
-            for consumer in logged.prefix(Self.labelledConsumersMax - pending.count) {
-                let labels =
-                    groups[topic.slot].qualifiedName.metricLabels + [
-                        ("consumer", consumer.definition.configuration.name.text)
-                    ]
-                let unread = Metric.gauge(
-                    "wiber_consumer_pending",
-                    "Matching messages that the consumer has not delivered yet.",
-                    consumer.pendingCount
-                )
-                let open = Metric.gauge(
-                    "wiber_consumer_ack_pending",
-                    "Messages that the consumer has delivered and that are not acknowledged.",
-                    consumer.progress.unackedCount
-                )
-                pending.append(unread.labelled(labels))
-                ackPending.append(open.labelled(labels))
-                ended += consumer.outcomes().metrics(labels)
-            }
+            consumers += logged.prefix(Self.labelledConsumersMax - consumers.count)
         }
-        return pending + ackPending + ended
+        return consumers
+    }
+
+    /// The backlog, the lag and the outcomes of each of those consumers, and the attempts of queues.
+    private var labelledMetrics: [Metric] {
+        var (pending, ackPending, lags, ended) = ([Metric](), [Metric](), [Metric](), [Metric]())
+        var queues = QueueMetrics()
+        for consumer in labelledConsumers {
+            let topic = groups[consumer.topic.slot].qualifiedName
+            let name = consumer.definition.configuration.name.text
+            let labels = topic.metricLabels + [("consumer", name)]
+            let unread = Metric.gauge(
+                "wiber_consumer_pending",
+                "Matching messages that the consumer has not delivered yet.",
+                consumer.pendingCount
+            )
+            let open = Metric.gauge(
+                "wiber_consumer_ack_pending",
+                "Messages that the consumer has delivered and that are not acknowledged.",
+                consumer.progress.unackedCount
+            )
+            pending.append(unread.labelled(labels))
+            ackPending.append(open.labelled(labels))
+            ended += consumer.outcomes().metrics(labels)
+            queues.add(consumer, of: topic)
+            guard let seconds = lagMeter.lag(of: consumer) else { continue }
+            let lag = Metric.gauge(
+                "wiber_consumer_lag_seconds",
+                "Age of the consumer's oldest undelivered or unacknowledged message; 0 if there is none.",
+                seconds
+            )
+            lags.append(lag.labelled(labels))
+        }
+        return pending + ackPending + lags + ended + queues.all
     }
 }
 

@@ -46,7 +46,7 @@ public struct NodeScans {
     public func usageJSON() -> Scan<[UInt8]> { core.status.usageJSON() }
 
     /// All metrics; the series of one name are adjacent.
-    public func metrics() -> Scan<[Metric]> { core.status.metrics() }
+    public func metrics() -> Scan<[Metric]> { core.status.scrape() }
 
     /// The state of the nodes and topics, with certificates and budgets only `withNodeDetails`.
     public func healthSnapshot(

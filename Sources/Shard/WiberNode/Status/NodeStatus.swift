@@ -289,6 +289,12 @@ final class NodeStatus {
 
     // MARK: Metrics
 
+    /// Measures the consumers' lags, which can start disk reads, and returns all metrics.
+    func scrape() -> Scan<[Metric]> {
+        consumers.measureLags()
+        return metrics()
+    }
+
     /// All metrics of the shard.
     func metrics() -> Scan<[Metric]> {
         var series = Dictionary(grouping: metrics(of: replicas.groups.meta, .meta), by: \.name)

@@ -30,18 +30,8 @@ package struct LatencyHistogram {
 
     /// The `_bucket`, `_sum` and `_count` series of a Prometheus histogram, in seconds.
     package func metrics(name: String, help: String) -> [Metric] {
-        func series(_ suffix: String, _ value: Double, _ labels: [(String, String)]) -> Metric {
-            var metric = Metric(name: name, help: help, kind: .histogram, labels: labels, value: 0)
-            (metric.suffix, metric.value) = (suffix, value)
-            return metric
-        }
-        var total: UInt64 = 0
-        let buckets = zip(Self.boundLabels, counts).map { bound, count in
-            total &+= count
-            return series("_bucket", Double(total), [("le", bound)])
-        }
-        let sum = Double(sumMicroseconds) / 1e6
-        return buckets + [series("_sum", sum, []), series("_count", Double(total), [])]
+        Metric(name: name, help: help, kind: .histogram, labels: [], value: 0)
+            .series(bounds: Self.bounds, counts: counts, sumMicroseconds: sumMicroseconds)
     }
 
     /// Writes the fields `bounds`, `counts` and `sum`, with durations in seconds.
@@ -51,13 +41,29 @@ package struct LatencyHistogram {
         json.key("sum")
         json.seconds(microseconds: sumMicroseconds)
     }
+}
 
-    private static var boundLabels: [String] {
+extension Metric {
+    /// Returns the `_bucket`, `_sum` and `_count` series with this name and these labels, in seconds.
+    ///
+    /// `bounds` are in microseconds. `counts` has one more bucket, and is not cumulative.
+    package func series(bounds: [UInt64], counts: [UInt64], sumMicroseconds: UInt64) -> [Metric] {
+        func sample(_ suffix: String, _ value: Double, _ more: [(String, String)]) -> Metric {
+            var metric = labelled(labels + more)
+            (metric.suffix, metric.value) = (suffix, value)
+            return metric
+        }
         let finite = bounds.map { bound in
             var json = JSONWriter()
             json.seconds(microseconds: bound)
             return String(decoding: json.bytes, as: UTF8.self)
         }
-        return finite + ["+Inf"]
+        var total: UInt64 = 0
+        let buckets = zip(finite + ["+Inf"], counts).map { bound, count in
+            total &+= count
+            return sample("_bucket", Double(total), [("le", bound)])
+        }
+        let sum = Double(sumMicroseconds) / 1e6
+        return buckets + [sample("_sum", sum, []), sample("_count", Double(total), [])]
     }
 }

@@ -32,6 +32,9 @@ extension JobLeases {
         queue.jobs?.workers
             .noteAnswer(to: sequence, step.effect, isCurrent: isCurrent, from: worker, at: host.now)
         queue.jobs?.workers.noteEffect(step.effect, of: answer, to: sequence, at: host.now)
+        if isCurrent, let jobs = queue.jobs {
+            jobs.runTimes.note(step.effect, on: job, queue, at: host.now)
+        }
         if step.effect != .keep, let position = open(sequence, &queue, host) {
             perform(step.effect, answer, delivery, at: position, &queue, host)
         }

@@ -23,6 +23,7 @@ final class JobLeases {
     private static let channelsMax = 4_096
 
     private(set) var starts = JobStarts()
+    var runTimes = RunTimes()
     /// A random start keeps the numbers of different leaders apart.
     private var lastNumber: UInt64
     /// The number of the last job that was sent on each channel.
@@ -42,6 +43,7 @@ final class JobLeases {
 
     func memoryBytes(reservedCount: Int) -> Int {
         64 * reservedCount + 32 * lastSent.count + named.memoryBytes + workers.memoryBytes
+            + runTimes.memoryBytes
     }
 
     // MARK: Reserving

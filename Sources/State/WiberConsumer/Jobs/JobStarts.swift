@@ -5,14 +5,17 @@ public struct JobStarts: Sendable {
     /// The time for which ``longestWait(at:)`` remembers a job at least, in nanoseconds.
     private static let period: UInt64 = 2_000_000_000
 
-    /// The number of jobs.
-    public private(set) var count: UInt64 = 0
-    /// The sum of their waits since they became due, in microseconds, which can wrap around.
-    public private(set) var totalWait: UInt64 = 0
+    /// The waits of the jobs since they became due.
+    public private(set) var waits = DurationCounts()
     /// The number of the period with the last start.
     private var lastPeriod: UInt64 = 0
     /// The longest waits in that period and in the one before it.
     private var longest: (last: UInt64, previous: UInt64) = (0, 0)
+
+    /// The number of jobs.
+    public var count: UInt64 { waits.counts.reduce(0, &+) }
+    /// The sum of their waits, in microseconds, which can wrap around.
+    public var totalWait: UInt64 { waits.sumMicroseconds }
 
     /// Returns the starts and the failed attempts that a leader has seen; `nil` without a queue.
     public static func counts(of queue: borrowing Dispatcher) -> (JobStarts, failures: UInt64)? {
@@ -22,8 +25,7 @@ public struct JobStarts: Sendable {
 
     mutating func add(due: Timestamp, at time: Timestamp, now: Instant) {
         let wait = (time.rawValue - min(time, due).rawValue) / 1_000
-        count &+= 1
-        totalWait &+= wait
+        waits.add(microseconds: wait)
         let period = now.nanoseconds / Self.period
         if period != lastPeriod { longest = (0, period == lastPeriod + 1 ? longest.last : 0) }
         lastPeriod = period

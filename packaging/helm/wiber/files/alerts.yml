@@ -85,6 +85,35 @@ groups:
           summary: "{{ $labels.instance }} disconnected a slow consumer."
           description: "The client did not read its messages in time. See `/connz?state=closed` on the node."
 
+      - alert: WiberJobsWaitLong
+        expr: >-
+          histogram_quantile(0.9, sum by (job, account, queue, le) (rate(wiber_queue_wait_seconds_bucket[10m]))) > 300
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs wait long in the queue {{ $labels.queue }}."
+          description: "Over a tenth wait more than 5 minutes. Add workers, or see `wiber queue info` for a limit."
+
+      - alert: WiberJobsFailing
+        expr: >-
+          sum by (job, account, queue) (rate(wiber_queue_failed_attempts_total[10m]))
+          > sum by (job, account, queue) (label_replace(
+          rate(wiber_consumer_messages_total{outcome="acknowledged"}[10m]), "queue", "$1", "topic", "(.*)"))
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Most attempts fail in the queue {{ $labels.queue }}."
+          description: "Check the logs of the workers. `wiber queue info` counts the retrying and the dead jobs."
+
+      # An MQTT session normally queues messages for an absent device.
+      - alert: WiberConsumerLagging
+        expr: max by (job, account, topic, consumer) (wiber_consumer_lag_seconds{topic!~"[$]MQTT_.*"}) > 3600
+        for: 15m
+        labels: { severity: info }
+        annotations:
+          summary: "The consumer {{ $labels.consumer }} of {{ $labels.topic }} is over an hour behind."
+          description: "`wiber consumer info` shows why its oldest message is not finished."
+
       - alert: WiberDiskFillingUp
         expr: predict_linear(wiber_disk_free_bytes[1h], 4 * 3600) < wiber_disk_reserve_bytes
         for: 30m

@@ -63,6 +63,8 @@ public struct RunningJob: Sendable {
     public var headers: Headers { message.headers }
     /// The number of this attempt, starting at 1.
     public var attempt: UInt64 { message.attempt }
+    /// The number of times that workers have handed the job back, in all its attempts.
+    public var releases: UInt64 { message.deliveryCount - min(message.deliveryCount, attempt) }
     /// The queue's limit on attempts at the time when the worker started, if it has one.
     public var attemptsMax: Int? { consumer.configuration.maxDeliveries }
 

@@ -32,6 +32,27 @@ extension EndToEnd {
             try cluster.expectFailure("wiber job info mail x --raw", saying: "knows no job")
         }
 
+        @Test func `a result is exact, or the exit status says that it is missing`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            try Data((0...255).map { $0 }).write(to: cluster.folder.appending(path: "bytes"))
+            try cluster.succeed(
+                """
+                wiber queue add mail
+                wiber job add mail 'cat bytes' --id image
+                wiber job add mail 'seq 3' --id text
+                wiber job add mail 'head -c 2000000 /dev/zero' --id large
+                wiber work mail -- sh > /dev/null 2>&1 &
+                wiber job wait mail image --timeout 45s > image || true
+                wiber job wait mail text --timeout 45s --raw > text || true
+                wiber job wait mail large --timeout 45s || true
+                kill $! && wait $!
+                cmp image bytes && seq 3 | cmp - text
+                """
+            )
+            let wait = try cluster.nodes[0].run("job wait mail large")
+            #expect(wait.exit == .code(6) && wait.output.isEmpty, "\(wait)")
+        }
+
         @Test func `a wait outlives its node, which also leads the queue`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try cluster.succeed("wiber queue add mail --ack-wait 1h; wiber job add mail x --id a")

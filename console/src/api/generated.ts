@@ -809,6 +809,7 @@ export interface JobDocument {
   error_dropped?: boolean;
   progress?: unknown;
   result?: unknown;
+  result_base64?: string;
   result_dropped?: boolean;
   removed?: boolean;
   queue_paused?: boolean;
@@ -1255,6 +1256,7 @@ export interface QueueDocument {
   due_retries?: number;
   oldest?: string;
   failing_attempts?: number;
+  failing_releases?: number;
   dead_deletion?: string;
   schedules: number;
   workers: number;

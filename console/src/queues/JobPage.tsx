@@ -56,9 +56,11 @@ export function JobPage({ queue, name }: { queue: string; name: JobName }) {
           <div className="page">
             {name.created && <Successor queue={queue} name={name} />}
             <Summary queue={queue} job={job} />
-            <JsonPanel title="Progress" json={raw.get("progress")} />
-            <JsonPanel title="Result" json={raw.get("result")} />
-            {job.result_dropped && <Notice tone="warn">The job's result was erased, or has found no space.</Notice>}
+            <ValuePanel title="Progress" json={raw.get("progress")} />
+            <ValuePanel title="Result" json={raw.get("result")} base64={job.result_base64} />
+            {job.result_dropped && (
+              <Notice tone="warn">The job's result was too large, was erased, or has found no space.</Notice>
+            )}
             {job.error_dropped && <Notice tone="warn">The job's last error was dropped to save memory.</Notice>}
             {job.last_error && (
               <Panel title="Last error">
@@ -133,9 +135,9 @@ function Summary({ queue, job }: Props) {
 
 const storedLabels: Partial<Record<JobDocumentState, string>> = { dead: "Died", delayed: "Rescheduled" };
 
-function JsonPanel({ title, json }: { title: string; json?: string }) {
-  const payload = useMemo(() => preparePayload({ data: json }), [json]);
-  if (json === undefined) return null;
+function ValuePanel({ title, json, base64 }: { title: string; json?: string; base64?: string }) {
+  const payload = useMemo(() => preparePayload({ data: json, data_base64: base64 }), [json, base64]);
+  if (json === undefined && base64 === undefined) return null;
   return <Panel><div className="flush-section"><PayloadView title={title} payload={payload} /></div></Panel>;
 }
 

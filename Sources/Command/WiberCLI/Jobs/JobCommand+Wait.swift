@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberBase
 import WiberClient
+import WiberJSON
 import WiberJetStream
 import WiberOperations
 import WiberTerminal
@@ -19,7 +20,8 @@ extension JobCommand {
             abstract: "Wait until a job has ended, and exit with its outcome.",
             discussion: """
                 The wait continues through the job's retries and through a failover. Standard output \
-                gets only the job's result, if it has one. With --json, it gets the job's status.
+                gets only the job's result, if it has one. That is one line of JSON, or the bytes of a \
+                binary result. With --json, it gets the job's status.
 
                 Exit statuses:
                   0  The job is done.
@@ -28,10 +30,12 @@ extension JobCommand {
                   3  The job was canceled.
                   4  The job has not ended within --timeout.
                   5  The queue never had the job, or no longer remembers it.
+                  6  The job is done, but its result was too large, was erased or found no space.
 
                 Examples:
                   wiber job wait mail welcome-42 --key acme
                   wiber job wait reports monthly --timeout 5m > result.json
+                  wiber job wait exports orders --raw > orders.csv
                 """
         )
 
@@ -43,7 +47,15 @@ extension JobCommand {
             )
         )
         var timeout: TimeArgument?
+        @Flag(help: "Print a result that is text as it is, and not as a JSON string.")
+        var raw = false
         @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            guard !raw || client.output == .text else {
+                throw ValidationError("Use either --raw or --json, not both.")
+            }
+        }
 
         func run() async throws {
             try await client.guarded {
@@ -52,10 +64,32 @@ extension JobCommand {
                 switch client.output {
                 case .json: Terminal.say(JobText.line(ofJSON: JobStatus.table.encode(job)))
                 case .text:
-                    if let result = job.result { Terminal.say(JobText.line(ofJSON: result)) }
+                    printResult(of: job)
                     Terminal.printError(Terminal.safe(text))
                 }
                 if status != 0 { throw ExitCode(status) }
+            }
+        }
+
+        private func printResult(of job: JobStatus) {
+            guard let bytes = job.resultBytes ?? (raw ? job.result.map(Self.unquoted) : nil) else {
+                if let json = job.result { Terminal.say(JobText.line(ofJSON: json)) }
+                return
+            }
+            guard !Terminal.isOutputInteractive || JobText.isPrintable(bytes) else {
+                return Terminal.printError(
+                    "The result has bytes that could control the terminal. To get it, redirect the"
+                        + " output to a file or a pipe."
+                )
+            }
+            MessagePrinter.write(bytes)
+        }
+
+        /// Returns the text of a JSON string, or any other JSON as it is.
+        private static func unquoted(_ json: [UInt8]) -> [UInt8] {
+            json.withUnsafeBytes { bytes in
+                var reader = JSONReader(bytes)
+                return (try? reader.byteString())?.utf8 ?? json
             }
         }
 
@@ -85,8 +119,8 @@ extension JobCommand {
             let pause = JobText.pause(of: job)
             let error = JobText.error(of: job).map { " Last error: \($0)" } ?? ""
             return switch job.state {
-            case .done where job.isResultDropped:
-                (0, "\(start) is done. Its result was erased, or dropped for lack of space.")
+            case .done where job.isResultDropped || job.result == Queue.Job.Status.standIn.bytes:
+                (6, "\(start) is done, but its result was too large, was erased or found no space.")
             case .done: (0, "\(start) is done.")
             case .dead where !job.movingTo.isEmpty:
                 (2, "\(start) is dead, and moves to queue \(job.movingTo).\(error)")

@@ -89,12 +89,16 @@ enum JobText {
             (job.state == .dead ? "Died" : "Stored", job.stored.map(exact)),
             (isLeased ? "Lease ends" : "Due", job.next.map(exact)),
             ("Progress", job.progress.map(line)),
-            (
-                "Result",
-                job.isResultDropped
-                    ? "(erased, or dropped for lack of space)" : job.result.map(line)
-            ),
+            ("Result", result(of: job)),
         ] + errorRows(of: job)
+    }
+
+    private static func result(of job: JobStatus) -> String? {
+        if job.isResultDropped { return "(too large, erased, or dropped for lack of space)" }
+        if let json = job.result, json.count <= shownPayloadMax { return line(ofJSON: json) }
+        return (job.result ?? job.resultBytes).map {
+            "(\(Units.count(UInt64($0.count), "byte")), which `wiber job wait` prints)"
+        }
     }
 
     /// The headers and the payload, which is in Base64 if it is not UTF-8.

@@ -25,10 +25,19 @@ enum TargetOutcome: Equatable {
 }
 
 extension TargetOutcome {
-    /// One byte more than a result may have, so that the worker marks a longer output as cut.
+    /// One byte more than a result may have, so that the worker drops a longer output.
     static let outputBytesMax = JobWorker.resultBytesMax + 1
     /// The error text that the queue keeps, without the space for a first line with the status.
     static let errorBytesMax = 3_900
+
+    /// One line of text loses its line break, and any other output keeps all its bytes.
+    static func done(programOutput output: [UInt8]) -> Self {
+        let isLine =
+            output.count < outputBytesMax
+            && output.firstIndex(of: UInt8(ascii: "\n")) == output.count - 1
+            && !output.contains(0) && String(validating: output, as: UTF8.self) != nil
+        return .done(isLine ? Array(output.dropLast()) : output)
+    }
 
     /// The text of an error, which ends with `details` because lists show the last line.
     static func error(_ status: String, details: some Collection<UInt8>) -> String {

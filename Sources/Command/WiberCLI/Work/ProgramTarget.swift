@@ -61,10 +61,7 @@ struct ProgramTarget: JobTarget {
         }
         let error = TargetOutcome.error(status, details: report.errors)
         switch report.exit {
-        case .status(0):
-            let isWhole = report.outputLength < TargetOutcome.outputBytesMax
-            let endsLine = isWhole && report.output.last == UInt8(ascii: "\n")
-            return .done(report.output.dropLast(endsLine ? 1 : 0))
+        case .status(0): return .done(programOutput: report.output)
         // EX_DATAERR of sysexits.h.
         case .status(65): return .dead(error)
         // A shell, `env` or the dynamic linker could not start a program.

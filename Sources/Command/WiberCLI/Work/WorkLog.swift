@@ -94,7 +94,7 @@ final class WorkLog: Sendable {
         let attempt = "\(job.attempt)" + (job.attemptsMax.map { " of \($0)" } ?? "")
         let duration = Units.duration(milliseconds: milliseconds(of: report))
         var line = "\(time) \(name): \(ending(of: report)) after \(duration), attempt \(attempt)."
-        if report.isResultCut { line += " Its result was cut." }
+        if report.isResultDropped { line += " Its result could not be stored." }
         if report.outcome == nil { line += " The queue has not confirmed this." }
         if isTooLate(report) { line += " That was too late to count." }
         if let error = report.error { line += " \(summary(of: error))" }
@@ -111,7 +111,7 @@ final class WorkLog: Sendable {
         object.set("ending", ending(of: report).replacing(" ", with: "_"))
         object.set("duration_ms", milliseconds(of: report))
         object.set("confirmed", report.outcome != nil && !isTooLate(report))
-        object.set("result_cut", report.isResultCut ? true : nil)
+        object.set("result_cut", report.isResultDropped ? true : nil)
         object.set("error", report.error)
         return String(decoding: object.bytes, as: UTF8.self)
     }

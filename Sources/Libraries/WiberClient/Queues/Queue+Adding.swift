@@ -58,6 +58,8 @@ extension Queue {
 extension Queue.Job {
     /// Waits until the job is done, and returns its result in JSON, which is `null` without one.
     ///
+    /// If the worker has sent ``Status/resultBytes`` instead, it returns those.
+    ///
     /// - Throws: ``WiberError/Code/jobFailed`` if the job is dead or canceled, and
     ///   ``WiberError/Code/timeout`` if it is still unfinished. It throws
     ///   ``WiberError/Code/messageNotFound`` if the job is unknown or its result was dropped, and
@@ -67,9 +69,10 @@ extension Queue.Job {
         let name = "Job \(id) of queue \(queue.name)"
         switch status.state {
         case .done where status.isResultDropped:
-            let text = "\(name) is done, but its result was erased or has found no space."
+            let text =
+                "\(name) is done, but its result was too large, was erased or has found no space."
             throw WiberError(.messageNotFound, text)
-        case .done: return status.result ?? "null"
+        case .done: return status.result ?? status.resultBytes ?? "null"
         case .dead:
             throw WiberError(.jobFailed, "\(name) is dead: \(status.lastError ?? "no error given")")
         case .canceled: throw WiberError(.jobFailed, "\(name) was canceled.")

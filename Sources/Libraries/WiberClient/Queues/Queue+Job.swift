@@ -1,3 +1,9 @@
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
 extension Queue {
     /// The handle of one job, in any of its states.
     public struct Job: Sendable {
@@ -148,13 +154,15 @@ extension Queue.Job {
         public let progress: Payload?
         /// The JSON with which a worker has acknowledged the job.
         public let result: Payload?
-        /// Whether the job had a result, which was erased or has found no space.
+        /// The result, if the worker has sent it as bytes instead.
+        public let resultBytes: Payload?
+        /// Whether the job had a result, which was too large, was erased or has found no space.
         public let isResultDropped: Bool
         /// When the job was published, became due, died or was sent back, whichever was last.
         public let stored: UnixTime?
         /// When a delayed or retrying job is due, or when a running job's ack wait ends.
         public let next: UnixTime?
-        /// The error of the last failed attempt.
+        /// The error of the last failed attempt, or the reason for a later release.
         public let lastError: String?
         /// Whether the server has dropped the text of that error to save memory.
         public let isErrorDropped: Bool
@@ -163,6 +171,8 @@ extension Queue.Job {
         /// After an erasure, the copies of the job that may remain.
         public let warning: String?
 
+        /// The result with which a worker tells a leader of version 0.4 that its own is missing.
+        package static let standIn: Payload = #"{"result_dropped":true}"#
         static let rawNames = ["progress", "result"]
 
         init?(_ json: JSON, in response: Payload = Payload()) {
@@ -176,7 +186,9 @@ extension Queue.Job {
             let raw = RawFields(Self.rawNames, in: response.bytes).values
             progress = raw["progress"]
             result = raw["result"]
-            isResultDropped = json["result_dropped"].flag ?? false
+            resultBytes = json["result_base64"].text.flatMap { Data(base64Encoded: $0) }
+                .map { Payload($0) }
+            isResultDropped = json["result_dropped"].flag ?? (result == Self.standIn)
             stored = json["stored"].time
             next = json["next"].time
             lastError = json["last_error"].text

@@ -36,10 +36,11 @@ extension TopicMessage {
         return headers["Wiber-Attempt"].flatMap { UInt64($0) } ?? deliveryCount
     }
 
-    /// Finishes a job with a result of up to 16 KiB in JSON, and waits until that is durable.
+    /// Finishes a job with a result of up to 1020 KiB in JSON, and waits until that is durable.
     ///
     /// - Throws: ``WiberError/Code/unsupported`` unless the message is a job of a ``Queue``, or
-    ///   ``WiberError/Code/refused`` if the result is too large. The job is then still running.
+    ///   ``WiberError/Code/refused`` or ``WiberError/Code/tooLarge`` if the result is too large. The
+    ///   job is then still running.
     @discardableResult
     public func ack(result: some Encodable & Sendable) async throws -> Outcome {
         try await answerJob("+ACK", Fields(result: result), feature: "A result")

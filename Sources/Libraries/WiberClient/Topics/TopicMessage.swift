@@ -131,7 +131,7 @@ public struct TopicMessage: Sendable {
     }
 
     func answer(_ text: String, _ isConfirmed: Bool) async throws -> Outcome? {
-        let (consumer, answer) = try addressed(text)
+        let (consumer, answer) = try addressed(Payload(text))
         guard consumer.needsAnswers else { return nil }
         let (connection, timeout) = (consumer.connection, consumer.connection.options.timeout)
         guard isConfirmed else {
@@ -141,13 +141,13 @@ public struct TopicMessage: Sendable {
             return nil
         }
         return try await consumer.topic.jetStream.retrying(.repeatableWrite) { deadline in
-            try await confirmOnce(text, until: deadline, patience: timeout)
+            try await confirmOnce(Payload(text), until: deadline, patience: timeout)
         }
     }
 
     /// Sends an answer once, and waits for its confirmation.
     func confirmOnce(
-        _ text: String,
+        _ text: Payload,
         until deadline: ContinuousClock.Instant,
         patience: Duration? = nil
     ) async throws -> Outcome? {
@@ -165,11 +165,11 @@ public struct TopicMessage: Sendable {
         }
     }
 
-    private func addressed(_ answer: String) throws -> (Consumer, Outgoing) {
+    private func addressed(_ answer: Payload) throws -> (Consumer, Outgoing) {
         guard let consumer, let subject = message.replyTo else {
             throw WiberError(.invalidArgument, "Only a consumer's messages take an answer.")
         }
-        return (consumer, try Outgoing(subject, Payload(answer)))
+        return (consumer, try Outgoing(subject, answer))
     }
 
     private func noteReceived(by client: WiberClient) {

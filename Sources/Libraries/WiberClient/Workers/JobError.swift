@@ -4,7 +4,7 @@
 public struct JobError: Error, Sendable, CustomStringConvertible {
     enum Kind {
         case fail(retryAfter: Duration?)
-        case later(Duration, obstacle: String?)
+        case later(Duration, isPlanned: Bool)
         case giveUp
     }
 
@@ -20,10 +20,16 @@ public struct JobError: Error, Sendable, CustomStringConvertible {
     /// Lets the job wait for `delay`, without using up an attempt.
     ///
     /// Name an `obstacle` if something is broken, such as a database that is down. It becomes the
-    /// job's last error, and `wiber doctor` warns if no job gets past it for a minute.
+    /// job's last error, and `wiber doctor` warns if no job gets past it for a minute. Without one,
+    /// the last error states the delay.
     public static func later(_ delay: Duration, obstacle: String? = nil) -> JobError {
         let description = obstacle ?? "The job waits for \(delay.settingText)."
-        return JobError(kind: .later(delay, obstacle: obstacle), description: description)
+        return JobError(kind: .later(delay, isPlanned: obstacle == nil), description: description)
+    }
+
+    /// Does the same although nothing is broken, and `reason` becomes the job's last error.
+    public static func later(_ delay: Duration, reason: String) -> JobError {
+        JobError(kind: .later(delay, isPlanned: true), description: reason)
     }
 
     /// Makes the job dead, because no retry can help.

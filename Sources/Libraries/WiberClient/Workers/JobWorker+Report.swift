@@ -36,7 +36,10 @@ extension JobWorker {
         public let duration: Duration
         /// The effect of the worker's answer; `nil` if the server has not confirmed the answer.
         public let outcome: TopicMessage.Outcome?
-        /// Whether the result was too large to be stored whole.
-        public let isResultCut: Bool
+        /// Whether the worker has left the result out, because it was too large or had no JSON.
+        public let isResultDropped: Bool
+
+        /// The same as ``isResultDropped``.
+        public var isResultCut: Bool { isResultDropped }
     }
 }

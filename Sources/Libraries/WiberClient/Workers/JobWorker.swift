@@ -50,17 +50,17 @@ public struct JobWorker: Service, Sendable {
         }
     }
 
-    /// The size of the largest result, in bytes of JSON.
+    /// The size of the largest result, in bytes, unless the server's `max_payload` is lower.
     ///
-    /// A job with a larger result is still done. The worker logs a warning, and stores a JSON
-    /// string that has the start of the result and ends with `... (cut)`.
-    public static let resultBytesMax = 16 << 10
+    /// A job with a larger result is still done. The worker logs a warning, and the job's status
+    /// has ``Queue/Job/Status/isResultDropped``.
+    public static let resultBytesMax = 1_020 << 10
     static let leaseMax = Duration.seconds(12 * 3_600)
 
     let queue: Queue
     let concurrency: Int
     let options: Options
-    let handler: @Sendable (RunningJob) async throws -> Payload
+    let handler: @Sendable (RunningJob) async throws -> Payload?
 
     /// Creates a worker whose jobs have no result.
     public init(
@@ -77,7 +77,7 @@ public struct JobWorker: Service, Sendable {
 
     /// Creates a worker that stores the handler's value as the job's result, in JSON.
     ///
-    /// If the value cannot be encoded, the job is still done, and its result is the error's text.
+    /// If the value cannot be encoded, the job is still done, and its result counts as dropped.
     /// For bytes, return a ``RawResult``.
     public init<Output: Encodable & Sendable>(
         _ queue: Queue,
@@ -92,7 +92,7 @@ public struct JobWorker: Service, Sendable {
                 return try .json(output)
             } catch {
                 job.warn("cannot encode the result of a job that is done", reason: "\(error)")
-                return Payload("\(error)")
+                return nil
             }
         }
     }
@@ -101,7 +101,7 @@ public struct JobWorker: Service, Sendable {
         _ queue: Queue,
         _ concurrency: Int,
         _ options: Options,
-        encoding handler: @escaping @Sendable (RunningJob) async throws -> Payload
+        encoding handler: @escaping @Sendable (RunningJob) async throws -> Payload?
     ) {
         var jetStream = queue.topic.jetStream
         jetStream.makesOneAttempt = false

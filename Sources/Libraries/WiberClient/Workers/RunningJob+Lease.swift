@@ -36,7 +36,7 @@ extension RunningJob {
             state.hasNewProgress = false
             return state.progress
         }
-        let report = progress.map { [#"+WPI {"progress":\#($0.text)}"#] } ?? []
+        let report = progress.map { [Payload(#"+WPI {"progress":\#($0.text)}"#)] } ?? []
         let confirmation = try await confirm(report + ["+WPI"])
         guard confirmation.outcome == .applied else {
             interrupt(because: confirmation.outcome == .canceled ? .canceled : .leaseLost)
@@ -52,7 +52,7 @@ extension RunningJob {
     /// Repeats an answer until the server confirms it, and uses the next wording after a refusal.
     ///
     /// - Throws: ``WiberError/Code/cancelled``, or a permanent error.
-    func confirm(_ wordings: [String]) async throws -> Confirmation {
+    func confirm(_ wordings: [Payload]) async throws -> Confirmation {
         // A leader that fails sends no reply, and the lease must not end during that silence.
         var patience = min(JetStream.firstResendDelay, lease / 4)
         var backoff = Backoff(longest: patience)

@@ -30,8 +30,8 @@ public struct RunningJob: Sendable {
         var interruption: Interruption?
         var progress: Payload?
         var hasNewProgress = false
-        /// The handler's outcome, once it has returned.
-        var result: Result<Payload, any Error>?
+        /// The handler's outcome, once it has returned; `nil` stands for a value without JSON.
+        var result: Result<Payload?, any Error>?
     }
 
     private static let progressBytesMax = 1 << 10

@@ -179,7 +179,7 @@ final class WorkerSession: Sendable {
             }
         }
         let handler = Task {
-            let result: Result<Payload, any Error>
+            let result: Result<Payload?, any Error>
             do {
                 result = .success(try await self.worker.handler(job))
             } catch {
@@ -225,16 +225,13 @@ final class WorkerSession: Sendable {
             fail(after: error)
             state.access { $0.unansweredCount += 1 }
         }
-        let isResultLeftOut =
-            answer.ending == .done && answer.wordings.count > 1
-            && confirmation?.wording == answer.wordings.count - 1
         let report = JobWorker.Report(
             job: job,
             ending: confirmation?.outcome == .canceled ? .canceled : answer.ending,
             error: answer.error,
             duration: duration,
             outcome: confirmation?.outcome,
-            isResultCut: answer.isResultCut || isResultLeftOut
+            isResultDropped: confirmation?.wording ?? 0 >= answer.firstWithoutResult
         )
         report.log()
         worker.options.onReport?(report)
@@ -247,7 +244,7 @@ extension JobWorker.Report {
         if ending == .failed { job.warn("an attempt has failed", reason: error) }
         if ending == .dead { job.warn("a handler has given up on its job", reason: error) }
         if ending == .leaseLost { job.warn("a job has lost its lease") }
-        if isResultCut { job.warn("a job is done, but its result was too large and was cut") }
+        if isResultDropped { job.warn("a job is done, but its result could not be sent") }
         if outcome == nil { job.warn("the server has not confirmed the answer for a job") }
         if outcome == .stale, ending == .done { job.warn("a job has succeeded too late to count") }
     }

@@ -69,10 +69,13 @@ public enum OpenAPI {
         let value = #"{"application/json":{"schema":{}}}"#
         let (meaning, content) =
             if route == .ack {
-                ("The result of a job, up to 16 KiB.", value)
+                (
+                    "The result of a job, up to 1020 KiB. Other bytes than JSON need `result`.",
+                    #"{"application/json":{"schema":{}},"application/octet-stream":\#(bytes)}"#
+                )
             } else if route == .extend {
                 ("The progress of a job, up to 1 KiB.", value)
-            } else if route == .retry || route == .terminate {
+            } else if route == .retry || route == .release || route == .terminate {
                 ("The error, if it is too long for `reason`.", #"{"text/plain":\#(bytes)}"#)
             } else {
                 ("The payload.", #"{"application/octet-stream":\#(bytes)}"#)
@@ -171,6 +174,11 @@ public enum OpenAPI {
                 ("The time until the next delivery. By default, the policy decides.", duration)
             case .delay: ("The time until the next delivery.", duration)
             case .reason: ("The reason, which a job's status or a dead letter shows.", text)
+            case .result:
+                (
+                    "Whether the body is a result of any bytes, or the result was too large to send.",
+                    #"{"type":"string","enum":["bytes","dropped"]}"#
+                )
             case .key: ("The job's key, if the queue has keys.", text)
             case .state:
                 (
@@ -275,7 +283,8 @@ public enum OpenAPI {
                 "next": text,
                 "last_error": text, "error_dropped": flag, "removed": flag, "warning": text,
                 "releases": count, "created": text, "finished": text, "progress": "{}",
-                "result": "{}", "result_dropped": flag, "queue_paused": flag,
+                "result": "{}", "result_base64": text, "result_dropped": flag,
+                "queue_paused": flag,
             ]
         )
         let problem = object(["title": text, "status": count, "code": text, "detail": text])

@@ -95,8 +95,8 @@ public enum Route: String, CaseIterable, Sendable {
         case .next: [.wait, .lease, .id, .worker, .group, .pin]
         case .pull: [.max, .wait, .lease, .id, .worker, .group, .pin]
         case .extend: [.lease, .worker]
-        case .release: [.delay]
-        case .retry: [.delay, .reason]
+        case .ack: [.result]
+        case .release, .retry: [.delay, .reason]
         case .terminate: [.reason]
         case .getJob: [.key, .wait]
         case .getJobPayload, .cancelJob, .retryJob, .eraseJob: [.key]
@@ -105,14 +105,14 @@ public enum Route: String, CaseIterable, Sendable {
         case .pauseQueue: [.duration]
         case .events: [.subject, .from, .lastEventID, .accessToken]
         case .deleteKey: [.purge]
-        case .publish, .ack, .getKey, .putKey, .resumeQueue, .getQueueKeys, .describe: []
+        case .publish, .getKey, .putKey, .resumeQueue, .getQueueKeys, .describe: []
         }
     }
 
     /// Whether the request may have a body: a message, a result, a progress report or an error.
     public var takesBody: Bool {
         self == .publish || self == .putKey || self == .ack || self == .extend || self == .retry
-            || self == .terminate
+            || self == .release || self == .terminate
     }
 }
 
@@ -134,8 +134,10 @@ public enum QueryParameter: String, CaseIterable, Sendable {
     case pin
     /// The time until the next delivery, or the new due time of a job.
     case delay
-    /// The reason for a retry or a termination.
+    /// The reason for a retry, a release or a termination.
     case reason
+    /// The kind of a job's result, if it is not JSON.
+    case result
     /// The key of a job.
     case key
     /// The state of the jobs to change.

@@ -6,8 +6,9 @@ import WiberJSON
 /// The answers to a queue's jobs, as NATS clients send them to an ack subject
 /// (docs/design/jobs.md#answers-and-leases).
 ///
-///     +ACK [{"result":<JSON>}]
-///     -NAK [<duration> | {"delay":<ns>,"reason":"<text>"} | {"release":true, and the same}]
+///     +ACK [{"result":<JSON>} | {"result_dropped":true} | bytes <any bytes>]
+///     -NAK [<duration> | {"delay":<ns>,"reason":"<text>"}]
+///     -NAK {"release":true,"delay":<ns>,"reason":"<text>","planned":true}
 ///     +TERM [<text>]
 ///     +WPI [{"lease":<ns>,"progress":<JSON>}]
 extension JobAnswer {
@@ -20,7 +21,7 @@ extension JobAnswer {
         {
             self = .done(result: nil)
         } else if let rest = payload.rest(after: "+ACK") {
-            self = .done(result: try AnswerFields(rest, known: ["result"]).result)
+            self = .done(result: try Self.result(in: rest))
         } else if let rest = payload.rest(after: "-NAK") {
             self = try Self.failure(rest.trimmed)
         } else if let rest = payload.rest(after: "+WPI") {
@@ -33,6 +34,21 @@ extension JobAnswer {
         }
     }
 
+    private static func result(in text: UnsafeRawBufferPointer) throws(APIError) -> JobOutput? {
+        let result: JobOutput? =
+            if let bytes = text.rest(after: " bytes ") {
+                .bytes(Array(bytes))
+            } else {
+                try AnswerFields(text, known: ["result", "result_dropped"]).output
+            }
+        guard result?.length ?? 0 <= JobOutput.lengthMax else {
+            throw .invalidAnswer(
+                "a result has at most 1020 KiB. Store it elsewhere, and return its key"
+            )
+        }
+        return result
+    }
+
     private static func failure(_ text: UnsafeRawBufferPointer) throws(APIError) -> Self {
         guard text.isEmpty || text.first == UInt8(ascii: "{") else {
             guard text.count <= 64, let span = DurationText.parseGo(text),
@@ -40,9 +56,9 @@ extension JobAnswer {
             else { throw .invalidAnswer("follow -NAK with a delay such as 5s, or with JSON") }
             return .failed(delay: span.nanoseconds, error: "")
         }
-        let fields = try AnswerFields(text, known: ["delay", "reason", "release"])
-        if fields.isRelease { return .release(delay: fields.delay ?? 0, error: fields.reason) }
-        return .failed(delay: fields.delay, error: fields.reason)
+        let fields = try AnswerFields(text, known: ["delay", "reason", "release", "planned"])
+        guard fields.isRelease else { return .failed(delay: fields.delay, error: fields.reason) }
+        return .release(delay: fields.delay ?? 0, error: fields.reason, isPlanned: fields.isPlanned)
     }
 
     /// The payload that states the answer.
@@ -55,7 +71,10 @@ extension JobAnswer {
             return json.bytes.count > 2 ? Array("\(verb) ".utf8) + json.bytes : Array(verb.utf8)
         }
         switch self {
-        case .done(let result): return joined("+ACK") { $0.add("result", raw: result) }
+        case .done(nil): return Array("+ACK".utf8)
+        case .done(.json(let json)?): return joined("+ACK") { $0.add("result", raw: json) }
+        case .done(.bytes(let bytes)?): return Array("+ACK bytes ".utf8) + bytes
+        case .done(.dropped?): return joined("+ACK") { $0.field("result_dropped", true) }
         case .terminate(let error):
             return Array((error.isEmpty ? "+TERM" : "+TERM \(error)").utf8)
         case .failed(let delay, let error):
@@ -63,9 +82,10 @@ extension JobAnswer {
                 if let delay { json.field("delay", signed: Int64(clamping: delay)) }
                 if !error.isEmpty { json.field("reason", error) }
             }
-        case .release(let delay, let error):
+        case .release(let delay, let error, let isPlanned):
             return joined("-NAK") { json in
                 json.field("release", true)
+                if isPlanned { json.field("planned", true) }
                 if delay > 0 { json.field("delay", signed: Int64(clamping: delay)) }
                 if !error.isEmpty { json.field("reason", error) }
             }
@@ -104,6 +124,10 @@ private struct AnswerFields {
     var delay: UInt64?
     var reason = ""
     var isRelease = false
+    var isPlanned = false
+    var isResultDropped = false
+
+    var output: JobOutput? { isResultDropped ? .dropped : result.map(JobOutput.json) }
 
     init(_ text: UnsafeRawBufferPointer, known: [String]) throws(APIError) {
         guard !text.trimmed.isEmpty else { return }
@@ -118,11 +142,6 @@ private struct AnswerFields {
             try json.end()
         } catch {
             throw .invalidAnswer("\(error)")
-        }
-        guard result?.count ?? 0 <= JobAnswer.resultBytesMax else {
-            throw .invalidAnswer(
-                "a result has at most 16 KiB. Store it elsewhere, and return its key"
-            )
         }
         guard progress?.count ?? 0 <= JobAnswer.progressBytesMax else {
             throw .invalidAnswer("a progress report has at most 1 KiB")
@@ -142,6 +161,8 @@ private struct AnswerFields {
         case "lease": lease = try json.unsigned()
         case "delay": delay = try json.integer().map { UInt64(clamping: $0) }
         case "release": isRelease = try json.flag() ?? false
+        case "planned": isPlanned = try json.flag() ?? false
+        case "result_dropped": isResultDropped = try json.flag() ?? false
         default: reason = JobAnswer.shortened(error: try json.byteString()?.utf8 ?? [])
         }
     }

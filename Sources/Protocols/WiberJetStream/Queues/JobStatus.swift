@@ -51,13 +51,15 @@ public struct JobStatus: Equatable, Sendable {
     public var stored: Timestamp?
     /// The time at which a delayed or retrying job is due, or a running job's lease ends.
     public var next: Timestamp?
-    /// The error of the last failed attempt.
+    /// The error of the last failed attempt, or the reason for a later release.
     public var lastError = ""
     /// Whether the text of that error was dropped to save memory.
     public var isErrorDropped = false
     /// The JSON with which a worker has acknowledged the job.
     public var result: [UInt8]?
-    /// Whether the job had a result, which was erased or has found no space.
+    /// The result, if the worker has sent it as bytes instead.
+    public var resultBytes: [UInt8]?
+    /// Whether the job had a result, which was too large, was erased or has found no space.
     public var isResultDropped = false
     /// The JSON that the job's present worker has last reported.
     public var progress: [UInt8]?
@@ -82,6 +84,12 @@ public struct JobStatus: Equatable, Sendable {
         write: { $1.rawValue($0) }
     )
 
+    private static let base64 = FieldKind<[UInt8]>(FieldKind<String>.text.type) { json in
+        json.takeNull() ? nil : try json.base64()
+    } write: { bytes, json in
+        json.rawValue([UInt8(ascii: "\"")] + Base64.encode(bytes) + [UInt8(ascii: "\"")])
+    }
+
     /// The fields in JSON.
     public static let table = FieldTable(
         JobStatus(),
@@ -101,6 +109,7 @@ public struct JobStatus: Equatable, Sendable {
             Field("error_dropped", \.isErrorDropped, .flag),
             Field("progress", \.progress, .optional(json)),
             Field("result", \.result, .optional(json)),
+            Field("result_base64", \.resultBytes, .optional(base64)),
             Field("result_dropped", \.isResultDropped, .flag),
             Field("removed", \.isRemoved, .flag),
             Field("queue_paused", \.isQueuePaused, .flag),

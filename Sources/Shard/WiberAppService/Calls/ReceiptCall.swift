@@ -79,7 +79,7 @@ final class ReceiptCall {
         self.receipt = receipt
         let delay = try call.duration(.delay, atMost: Self.delayMax)?.nanoseconds
         if call.route == .ack {
-            answer = .done(result: try Self.value(in: body, "result", JobAnswer.resultBytesMax))
+            answer = .done(result: try Self.result(of: call, body))
         } else if call.route == .extend {
             let progress = try Self.value(in: body, "progress", JobAnswer.progressBytesMax)
             answer = .extend(lease: try call.lease(), progress: progress)
@@ -87,11 +87,11 @@ final class ReceiptCall {
         } else if call.route == .retry {
             answer = .failed(delay: delay, error: try Self.error(of: call, body))
         } else if call.route == .release {
-            answer = .release(delay: delay ?? 0)
+            answer = .release(delay: delay ?? 0, error: try Self.error(of: call, body))
         } else {
             answer = .terminate(error: try Self.error(of: call, body))
         }
-        exchange.context.shard.work.charge(bytes: 8 * min(body.count, JobAnswer.resultBytesMax))
+        exchange.context.shard.work.charge(bytes: 8 * min(body.count, JobOutput.lengthMax))
     }
 
     func start() throws(Problem) {
@@ -166,6 +166,28 @@ final class ReceiptCall {
         }
     }
 
+    private static func result(
+        of call: Call,
+        _ body: UnsafeRawBufferPointer
+    ) throws(Problem) -> JobOutput? {
+        guard let kind = call[.result] else {
+            return try value(in: body, "result", JobOutput.lengthMax).map(JobOutput.json)
+        }
+        if kind.elementsEqual("dropped".utf8), body.isEmpty { return .dropped }
+        guard kind.elementsEqual("bytes".utf8) else {
+            throw .malformed("Invalid `result`: use `bytes`, or `dropped` without a body.")
+        }
+        guard body.count <= JobOutput.lengthMax else {
+            throw tooLong("result", JobOutput.lengthMax)
+        }
+        return .bytes(Array(body))
+    }
+
+    private static func tooLong(_ name: String, _ limit: Int) -> Problem {
+        let text = "The \(name) exceeds \(limit) bytes. Store it elsewhere, and send a link."
+        return Problem(.tooLong, text)
+    }
+
     /// Returns the JSON value in a body; `nil` if the body is empty.
     private static func value(
         in body: UnsafeRawBufferPointer,
@@ -173,10 +195,7 @@ final class ReceiptCall {
         _ limit: Int
     ) throws(Problem) -> [UInt8]? {
         guard !body.isEmpty else { return nil }
-        guard body.count <= limit else {
-            let text = "The \(name) exceeds \(limit) bytes. Store it elsewhere, and send a link."
-            throw Problem(.tooLong, text)
-        }
+        guard body.count <= limit else { throw tooLong(name, limit) }
         var json = JSONReader(body)
         do {
             let value = try json.rawValue()

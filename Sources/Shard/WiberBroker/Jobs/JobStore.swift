@@ -130,7 +130,10 @@ package final class JobStore {
         var (count, bytes) = (0, 0)
         for index in part.indices {
             guard let length = part[index].result?.lengthMax else { continue }
-            if count > 0, bytes + length > EndedJob.resultBytesMax { return part[..<index] }
+            // Only an entry for one job has space for a larger result.
+            if index > part.startIndex, bytes + length > EndedJob.resultBytesMax {
+                return part[..<index]
+            }
             let hasSpace = admission.hasSpace(
                 forMessages: count + 1,
                 length: bytes + length,
@@ -144,6 +147,7 @@ package final class JobStore {
             } else {
                 part[index].result = nil
             }
+            if bytes > EndedJob.resultBytesMax { return part[...index] }
         }
         return part
     }

@@ -19,7 +19,7 @@ final class JobNotes {
 
     /// A worker's result, with the number of its job's releases.
     struct Result {
-        /// `nil` if the budget had no space.
+        /// `nil` if the result is dropped, as when the budget had no space.
         let value: [UInt8]?
         let releases: UInt64
     }
@@ -86,10 +86,11 @@ final class JobNotes {
     func result(of sequence: Sequence) -> Result? { results.isEmpty ? nil : results[sequence] }
 
     /// Keeps a result until the end of its job is logged.
-    func keep(result value: [UInt8], of sequence: Sequence, releases: UInt64) {
+    func keep(result value: [UInt8]?, of sequence: Sequence, releases: UInt64) {
         forgetResult(of: sequence)
-        let fits = context.jobNotes.results.admits(value.count, in: account)
-        if fits { context.jobNotes.results.charge(value.count, to: account) }
+        let size = value?.count ?? 0
+        let fits = context.jobNotes.results.admits(size, in: account)
+        if fits { context.jobNotes.results.charge(size, to: account) }
         results[sequence] = Result(value: fits ? value : nil, releases: releases)
     }
 

@@ -71,12 +71,15 @@ extension ConsumerRunner {
         }
     }
 
-    /// Does the same for the answer to a job.
+    /// Does the same for the answer to a job, and drops a result that the feature level lacks.
     func withinStorageLimit(_ answer: JobAnswer) -> JobAnswer {
         switch answer {
         case .failed(let delay, let error): .failed(delay: delay, error: storable(error))
         case .terminate(let error): .terminate(error: storable(error))
-        case .release(let delay, let error): .release(delay: delay, error: storable(error))
+        case .release(let delay, let error, let isPlanned):
+            .release(delay: delay, error: storable(error), isPlanned: isPlanned)
+        case .done(.bytes?) where context.lower.cluster.meta.level < .release05:
+            .done(result: .dropped)
         case .done, .extend: answer
         }
     }

@@ -86,7 +86,7 @@ final class JobAnswers: Routine {
             && sequence < consumer.cursor && !consumer.progress.isFinished(sequence)
         if isLeaving { consumer.dispatcher.requestEntry() }
         // A job's progress is gone once the job is finished.
-        let before = sent.answer.byteCount > 0 ? consumer.progress.job(sequence) : nil
+        let before = sent.answer.hasValue ? consumer.progress.job(sequence) : nil
         guard !sent.isForeign, !isLeaving,
             let step = consumer.dispatcher
                 .answer(sent.answer, to: sent.delivery, from: sent.worker, consumer.host)
@@ -107,7 +107,7 @@ final class JobAnswers: Routine {
     private func keepValue(of sent: Sent, _ effect: JobMachine.Effect, job: JobProgress) {
         let (notes, sequence) = (consumer.topic.reaper?.jobNotes, sent.delivery.sequence)
         if effect == .finish, case .done(let result?) = sent.answer {
-            notes?.keep(result: result, of: sequence, releases: job.releases)
+            notes?.keep(result: result.stored, of: sequence, releases: job.releases)
         } else if effect == .renew, case .extend(_, let report?) = sent.answer {
             notes?.keep(report: report, on: sequence, delivery: job.attempts + job.releases)
         }
@@ -275,7 +275,7 @@ final class JobAnswers: Routine {
         else { return (.stale, nil) }
         ended.summary.attempts = receipt.deliveries - receipt.releases
         if case .done(let result?) = sent.answer {
-            ended.add(result: result, releases: receipt.releases, of: job, reader)
+            ended.add(result: result.stored, releases: receipt.releases, of: job, reader)
         }
         return (.applied, ended)
     }
@@ -291,10 +291,20 @@ final class JobAnswers: Routine {
 }
 
 extension JobAnswer {
+    /// Whether the answer has a result or a progress report.
+    fileprivate var hasValue: Bool {
+        switch self {
+        case .done(_?), .extend(_, _?): true
+        case .done, .extend, .failed, .release, .terminate: false
+        }
+    }
+
     fileprivate var byteCount: Int {
         switch self {
-        case .done(let bytes), .extend(_, let bytes): bytes?.count ?? 0
-        case .failed(_, let error), .release(_, let error), .terminate(let error): error.utf8.count
+        case .done(let result): result?.length ?? 0
+        case .extend(_, let report): report?.count ?? 0
+        case .failed(_, let error), .release(_, let error, _), .terminate(let error):
+            error.utf8.count
         }
     }
 

@@ -154,7 +154,7 @@ final class JobSearch {
             {
                 status.add(result)
             }
-            task.shard.work.charge(formatted: status.result?.count ?? 0)
+            task.shard.work.charge(formatted: (status.result ?? status.resultBytes)?.count ?? 0)
             complete(with: status, from: trace, besides: matches)
         }
     }

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberBroker
+import WiberConsumer
 import WiberJSON
 import WiberJetStream
 import WiberTopic
@@ -26,15 +27,27 @@ extension JobStatus {
 
     /// Adds a stored result, unless an import has made its JSON invalid.
     mutating func add(_ stored: JobResult) {
-        let isValid = stored.value.withUnsafeBytes { bytes in
-            var json = JSONReader(bytes)
-            return UTF8Check.isValid(bytes) && (try? json.skip()) != nil && (try? json.end()) != nil
+        switch JobOutput(stored: stored.value) {
+        case .json(let json) where Self.isValid(json): result = json
+        case .bytes(let bytes): resultBytes = bytes
+        case .json, .dropped: return
         }
-        guard isValid else { return }
         attempts = stored.attempts
         releases = stored.releases
         created = stored.created
-        result = stored.value
         isResultDropped = false
+    }
+
+    /// Leaves the result out, and says so if there was one.
+    mutating func dropResult() {
+        isResultDropped = isResultDropped || result != nil || resultBytes != nil
+        (result, resultBytes) = (nil, nil)
+    }
+
+    private static func isValid(_ value: [UInt8]) -> Bool {
+        value.withUnsafeBytes { bytes in
+            var json = JSONReader(bytes)
+            return UTF8Check.isValid(bytes) && (try? json.skip()) != nil && (try? json.end()) != nil
+        }
     }
 }

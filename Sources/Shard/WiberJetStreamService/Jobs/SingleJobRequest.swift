@@ -202,8 +202,7 @@ final class SingleJobRequest {
                 status.isErrorDropped = false
                 status.warning = erasureWarning
                 task.workers?.dropUnusedErrors()
-                status.isResultDropped = status.isResultDropped || status.result != nil
-                status.result = nil
+                status.dropResult()
                 task.commit { [self, status] in findResults(reporting: status) }
             }
         }

@@ -253,7 +253,10 @@ final class JobWorker {
         let job = receipt.delivery.job
         let answer: JobAnswer =
             if case .done = plain {
-                .done(result: job.results.result(of: job, delivery: receipt.delivery.count))
+                .done(
+                    result: job.results.result(of: job, delivery: receipt.delivery.count)
+                        .map(JobOutput.json)
+                )
             } else { plain }
         if !session.isOpen {
             session.connect(world)

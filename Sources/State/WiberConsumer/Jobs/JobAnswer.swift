@@ -2,20 +2,18 @@
 ///
 /// Durations are in nanoseconds.
 public enum JobAnswer: Equatable, Sendable {
-    /// The job has succeeded, with a result in JSON if it has one.
-    case done(result: [UInt8]?)
+    /// The job has succeeded, with its result if it has one.
+    case done(result: JobOutput?)
     /// The attempt has failed. Without a `delay`, the retry policy chooses one.
     case failed(delay: UInt64?, error: String)
-    /// The worker hands the job back, and the attempt does not count. An `error` says why the worker
-    /// cannot run it.
-    case release(delay: UInt64, error: String = "")
+    /// The worker hands the job back, and the attempt does not count. The `error` says why, and
+    /// counts as an obstacle for all jobs unless the release `isPlanned`.
+    case release(delay: UInt64, error: String = "", isPlanned: Bool = false)
     /// The job can never succeed.
     case terminate(error: String)
     /// The worker is still working, and may give its lease a new length or report progress in JSON.
     case extend(lease: UInt64?, progress: [UInt8]?)
 
-    /// The size of the largest result, in bytes.
-    public static let resultBytesMax = 16 << 10
     /// The size of the largest progress report, in bytes.
     public static let progressBytesMax = 1 << 10
     /// The size of the longest error that is kept whole, in bytes.

@@ -73,7 +73,7 @@ extension JobLeases {
             host.report(.naked(delivery))
             queue.tracker.endDelivery(at: position, .failure)
             queue.redelivery.fail(at: position, after: delay, reason: error, &queue.tracker, host)
-        case (.release, .release(let delay, let error)):
+        case (.release, .release(let delay, let error, _)):
             if !error.isEmpty { queue.tracker.setError(error, at: position, host) }
             release(at: position, after: delay, &queue, host)
         case (.terminate, .terminate(let error)):

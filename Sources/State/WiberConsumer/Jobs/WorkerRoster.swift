@@ -136,7 +136,7 @@ final class WorkerRoster {
         at now: Instant
     ) {
         switch (effect, answer) {
-        case (.release, .release(_, let error)) where !error.isEmpty:
+        case (.release, .release(_, let error, isPlanned: false)) where !error.isEmpty:
             outage = (outage?.start ?? now, sequence)
         case (.finish, _), (.fail, _), (.terminate, _): outage = nil
         case _: break

@@ -30,7 +30,7 @@ public struct EndedJob: Sendable {
 
     /// The number of jobs whose removals and remnants are certain to fit one chunk.
     public static let countMax = ChunkHeader.countMax / 4
-    /// The size of the results in one chunk, in bytes.
+    /// The size of the results in a chunk for several jobs, in bytes.
     public static let resultBytesMax = ChunkHeader.bodiesTarget / 2
 
     /// The job's sequence in its topic.
@@ -117,8 +117,8 @@ public struct EndedJob: Sendable {
     ///
     /// The same chunk removes the remnants, so that no reader ever sees one.
     ///
-    /// - Precondition: The open chunk is empty. There are at most ``countMax`` jobs, whose results
-    ///   have at most ``resultBytesMax``.
+    /// - Precondition: The open chunk is empty. There is one job, or there are at most ``countMax``
+    ///   whose results have at most ``resultBytesMax``.
     public static func replace(
         _ jobs: ArraySlice<EndedJob>,
         in topic: inout TopicState,

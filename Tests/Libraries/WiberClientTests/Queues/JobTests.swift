@@ -95,7 +95,7 @@ struct JobTests {
 
         let third = try await workers.take()
         #expect(third.attempt == 2)
-        let tooLarge = String(repeating: "x", count: 20_000)
+        let tooLarge = String(repeating: "x", count: JobWorker.resultBytesMax)
         await expectError(.refused) { try await third.ack(result: tooLarge) }
         #expect(try await job.status(waitingUpTo: .milliseconds(100)).state == .running)
         async let end = job.status(waitingUpTo: wait)

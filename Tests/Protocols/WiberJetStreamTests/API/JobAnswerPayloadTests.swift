@@ -9,7 +9,9 @@ struct JobAnswerPayloadTests {
     }
 
     @Test(arguments: [
-        JobAnswer.done(result: nil), .done(result: Array(#"{"a":[1]}"#.utf8)),
+        JobAnswer.done(result: nil), .done(result: .json(Array(#"{"a":[1]}"#.utf8))),
+        .done(result: .bytes([0x20, 0xff, 0, 10])), .done(result: .bytes([])),
+        .done(result: .dropped), .release(delay: 0, error: "stopped", isPlanned: true),
         .failed(delay: nil, error: ""), .failed(delay: 0, error: "one\ntwo"), .release(delay: 0),
         .release(delay: 5, error: "down"), .terminate(error: ""), .terminate(error: "one\ntwo"),
         .extend(lease: nil, progress: nil), .extend(lease: 0, progress: Array("50".utf8)),
@@ -30,9 +32,15 @@ struct JobAnswerPayloadTests {
         "done", "+ACK 5", #"+ACK {"reslt":1}"#, #"+ACK {"result":}"#, "-NAK soon",
         #"-NAK {"release":1}"#, #"+WPI {"lease":-1}"#, #"+WPI {"lease":43200000000001}"#,
         #"+WPI {"progress":"\#(String(repeating: "x", count: 1_023))"}"#,
-        #"+ACK {"result":"\#(String(repeating: "x", count: 16_383))"}"#,
     ])
     func `an unreadable answer is refused`(text: String) { #expect(parse(text.utf8) == nil) }
+
+    @Test func `a result has a limit`() {
+        for (length, isValid) in [(JobOutput.lengthMax, true), (JobOutput.lengthMax + 1, false)] {
+            let answer = JobAnswer.done(result: .bytes(Array(repeating: 0xff, count: length)))
+            #expect((parse(answer.payload) == answer) == isValid)
+        }
+    }
 
     @Test(arguments: [4_097, 6_000, 100_000])
     func `a long error keeps its start and its end`(length: Int) {

@@ -127,7 +127,10 @@ def check_programs():
     expect(queue.result(queue.add("header", "echo $WIBER_JOB_HEADER_REPLY_TO", Wiber_Header_Reply_To="ada")), "ada")
     expect(queue.result(queue.add("json", """echo '{"pages": 3}'""")), {"pages": 3})
     expect(queue.result(queue.add("silent", "true\n" + "x" * 900_000)), None)
-    assert queue.result(queue.add("long", "yes | head -c 9999999")).endswith("(cut)")
+    assert queue.result(queue.add("long", "yes | head -c 9999999")) is None and queue.status("long")["result_dropped"]
+    expect(queue.result(queue.add("lines", "seq 2")), "1\n2\n")
+    assert queue.result(queue.add("image", r"printf '\377\n'")) is None
+    expect(queue.status("image")["result_base64"], "/wo=")
     expect(queue.result(queue.add("descriptors", "ls /proc/self/fd | xargs")), "0 1 2 3")
     masks = queue.result(queue.add("signals", "exec grep -E 'Sig(Blk|Ign)' /proc/self/status")).split()[1::2]
     expect([int(mask, 16) & 0x7FFF_FFFF for mask in masks], [0, 0])
@@ -273,14 +276,14 @@ def check_web():
         return queue.add(job, json.dumps(wish))
 
     expect(queue.result(add("json", status=201, body='{"a":1}')), {"a": 1})
-    assert queue.result(add("long", body="x", times=9_999_999)).endswith("(cut)")
+    assert queue.result(add("long", body="x", times=9_999_999)) is None and queue.status("long")["result_dropped"]
     expect(queue.error(add("failing", status=500, body="Boom\n")), "HTTP 500 Internal Server Error\nBoom")
     expect(queue.error(add("page", status=500, body="<h1>\n<p>\n")), "HTTP 500 Internal Server Error\n <h1>\n <p>")
     assert queue.error(add("hopeless", status=422), "dead").startswith("HTTP 422")
     for job, after in [("seconds", "7200"), ("date", formatdate(time.time() + 7_200, usegmt=True))]:
         queue.await_releases(add(job, status=429, after=after), 1)
         status = queue.status(job)
-        assert status.get("attempts", 0) == 0 and "last_error" not in status, status
+        assert status.get("attempts", 0) == 0 and "last_error" in status, status
         early, late = (time.strftime("%Y-%m-%dT%H:%M", time.gmtime(time.time() + wait)) for wait in (6_600, 7_800))
         assert early < status["next"] < late, status
 

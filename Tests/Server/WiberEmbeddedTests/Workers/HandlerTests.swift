@@ -24,7 +24,7 @@ struct HandlerTests {
         let plain = try await testJob("") { _ in }
         #expect(plain.state == .done && plain.result == nil)
         let unencodable = try await testJob("") { _ in Double.nan }
-        #expect(unencodable.result?.text.contains("Cannot encode Double") == true)
+        #expect(unencodable.state == .done && unencodable.isResultDropped)
     }
 
     @Test func `a handler gets the job's fields, and the caller its result`() async throws {
@@ -68,6 +68,7 @@ struct HandlerTests {
                 #expect(try await ending(after: JobError.later(.seconds(3_600))) == .released)
                 let status = try await job.status()
                 #expect(status.attempts == 2 && status.releases == 1 && status.next != nil)
+                #expect(status.lastError?.hasPrefix("The job waits for") == true)
                 let unfinished = await #expect(throws: WiberError.self) {
                     try await job.result(within: .zero)
                 }
@@ -86,22 +87,26 @@ struct HandlerTests {
             func letters(_ count: Int) -> String { String(repeating: "a", count: count) }
             let limit = JobWorker.resultBytesMax
             let deep = String(repeating: "[", count: 300) + String(repeating: "]", count: 300)
-            let cases: [(output: Payload, result: Payload)] = [
+            let cases: [(output: Payload, result: Payload?)] = [
                 ("", "null"), (#"{"n":1e999}"#, #"{"n":1e999}"#), ("1,\"x\":2", #""1,\"x\":2""#),
-                (Payload([0xff, 0, 10]), "\"\u{fffd}\\u0000\\n\""), ("[01]", "\"[01]\""),
+                (Payload([0xff, 0, 10]), Payload([0xff, 0, 10])), ("\0\n", #""\u0000\n""#),
+                ("[01]", "\"[01]\""),
                 (Payload(deep), "\"\(deep)\""),
-                ("\"\(letters(limit - 2))\"", "\"\(letters(limit - 2))\""),
                 (Payload(letters(limit - 2)), "\"\(letters(limit - 2))\""),
-                (Payload(letters(limit - 1)), "\"\(letters(limit - 11))... (cut)\""),
-                (Payload(letters(9 * limit)), "\"\(letters(limit - 11))... (cut)\""),
+                (Payload(letters(limit)), Payload(letters(limit))),
+                (Payload(letters(limit + 1)), nil),
             ]
             try await rig.run(
                 JobWorker(rig.queue, options: rig.options()) { RawResult($0.payload) }
             ) {
                 for (output, result) in cases {
-                    #expect(try await rig.queue.addAndWait(output) == result)
+                    let job = try await rig.queue.add(output)
+                    let status = try await job.status(waitingUpTo: .seconds(60))
+                    let isExact = (try? await job.result()) == result
+                    #expect(isExact && status.state == .done)
+                    #expect(status.isResultDropped == (result == nil))
                     let report = try await rig.reports.next()
-                    #expect(report.isResultCut == result.text.hasSuffix("(cut)\""))
+                    #expect(report.isResultDropped == (result == nil))
                     #expect(report.job.attempt == 1 && report.job.key == nil)
                 }
             }

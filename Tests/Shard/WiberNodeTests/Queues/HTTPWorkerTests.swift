@@ -60,7 +60,7 @@ struct HTTPWorkerTests {
         #expect(error.hasPrefix("Traceback:\n") && error.hasSuffix("\nKeyError: 7"), "\(error)")
     }
 
-    @Test(arguments: [("ack", "result", 16 << 10), ("extend", "progress", 1 << 10)])
+    @Test(arguments: [("ack", "result", 1_020 << 10), ("extend", "progress", 1 << 10)])
     func `a body must be one JSON value within its limit`(action: String, name: String, size: Int) {
         let (desk, worker) = makeDesk(nodes: 1)
         desk.add("a")
@@ -74,6 +74,20 @@ struct HTTPWorkerTests {
         #expect(worker.answer(job, action, largest) == "204")
         let status = desk.text("JOB.INFO.mail.acme", #"{"id":"a"}"#)
         #expect(status.contains("\"\(name)\":\(largest)"))
+    }
+
+    @Test func `a release has a reason, and a result can be bytes or be missing`() {
+        let (desk, worker) = makeDesk(nodes: 1)
+        desk.add("a")
+        #expect(worker.answer(worker.next(), "release?reason=busy") == "204")
+        #expect(desk.job("INFO", "a")?.lastError == "busy")
+        let job = worker.next()
+        #expect(worker.answer(job, "ack?result=dropped", "x") == "400 bad_request")
+        #expect(worker.answer(job, "ack?result=bytes", "{\0") == "204")
+        #expect(desk.text("JOB.INFO.mail.acme", #"{"id":"a"}"#).contains(#"_base64":"ewA=""#))
+        desk.add("b")
+        #expect(worker.answer(worker.next(), "ack?result=dropped") == "204")
+        #expect(desk.job("INFO", "b")?.isResultDropped == true)
     }
 
     @Test func `a worker learns that its answer is stale, or that its job is canceled`() {

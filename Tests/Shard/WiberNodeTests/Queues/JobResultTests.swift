@@ -66,7 +66,7 @@ struct JobResultTests {
         #expect(desk.job("INFO", "a")?.attempts == 1)
     }
 
-    @Test func `many of the largest results are all stored`() {
+    @Test func `many large results are all stored`() {
         let desk = JobDesk()
         let large = "\"" + String(repeating: "x", count: (16 << 10) - 2) + "\""
         desk.add(count: 100)
@@ -74,6 +74,23 @@ struct JobResultTests {
         #expect(desk.harness.eventually { desk.counts == [:] })
         #expect(desk.messageCount == 100)
         for id in ["@1", "@100"] { #expect(result(id, desk) == large) }
+    }
+
+    @Test func `the largest binary results are exact on a new leader and in a backup`() throws {
+        let desk = JobDesk(nodes: 3)
+        let large = String(repeating: "\0x", count: 510 << 10)
+        desk.add(count: 2)
+        desk.work(2, "+ACK bytes \(large)")
+        #expect(desk.harness.eventually { desk.counts == [:] })
+        desk.lead(on: 1)
+        let other = NodeHarness.stream(nodes: 3)
+        try other.restore(desk.harness.backUp("mail", at: 2), as: "mail", at: 0)
+        for (reader, id) in [(desk, "@1"), (JobDesk(other), "@2")] {
+            let isExact = reader.job("INFO", id)?.resultBytes == Array(large.utf8)
+            #expect(isExact)
+        }
+        let erased = desk.job("ERASE", "@1")
+        #expect(erased?.resultBytes?.count == nil && erased?.isResultDropped == true)
     }
 
     @Test func `a result outlasts a purge and takes no quota, and expires with its outcome`() {

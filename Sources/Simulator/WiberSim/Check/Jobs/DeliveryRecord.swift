@@ -113,7 +113,7 @@ final class DeliveryRecord {
             case .extend(let length, _):
                 return isReplaced ? nil : start + (length ?? lengths.min() ?? 0) + policy
             case .failed(let delay, _): return start + (withDelay ? delay ?? policy : 0)
-            case .release(let delay, _): return start + (withDelay ? delay : 0)
+            case .release(let delay, _, _): return start + (withDelay ? delay : 0)
             case .terminate: return withDelay ? nil : start
             case .done: return nil
             }
@@ -139,7 +139,7 @@ final class DeliveryRecord {
         requests.filter(\.mayHaveEffect).reduce(policyDelays.upperBound) {
             switch $1.answer {
             case .failed(let delay, _): max($0, delay ?? 0)
-            case .release(let delay, _): max($0, delay)
+            case .release(let delay, _, _): max($0, delay)
             case .done, .terminate, .extend, nil: $0
             }
         }

@@ -18,6 +18,16 @@ struct FindingKindTests {
     private static let second: UInt64 = 1_000_000_000
     private static let now = Timestamp(1_000_000 * second)
 
+    @Test(arguments: [true, false])
+    func `a reader who may list jobs learns why one is handed back`(mayList: Bool) {
+        var situation = Situation()
+        situation.causeQueueProblem(.workersBlocked)
+        situation.scan.jobs.queues["orders"]?.releaseReason = "HTTP 429"
+        let consumers = Diagnosis.Consumers(scan: situation.scan, showsErrors: { _ in mayList })
+        let found = QueueFindings.all(in: situation.state, consumers)
+        #expect(found.map { $0.text().cause.contains("HTTP 429") } == [mayList])
+    }
+
     /// A healthy cluster with the topic `orders`, for a test to break.
     private struct Situation {
         let make = DoctorTests()

@@ -44,6 +44,8 @@ public struct QueueInfo: Equatable, Sendable {
     public var oldest: Timestamp?
     /// The number of that job's attempts, once it is high enough to warn.
     public var failingAttempts: UInt64?
+    /// The same for the number of times that workers have handed that job back.
+    public var failingReleases: UInt64?
     /// The time at which `dead_max_age` deletes the oldest dead job, once that is near enough to warn.
     public var deadDeletion: Timestamp?
     /// The number of schedules.
@@ -75,6 +77,7 @@ public struct QueueInfo: Equatable, Sendable {
             Field("due_retries", \.dueRetries, .unsigned),
             Field("oldest", \.oldest, .optional(.time)),
             Field("failing_attempts", \.failingAttempts, .optional(.unsigned)),
+            Field("failing_releases", \.failingReleases, .optional(.unsigned)),
             Field("dead_deletion", \.deadDeletion, .optional(.time)),
             Field("schedules", \.schedules, .unsigned, .always),
             Field("workers", \.workers, .unsigned, .always),

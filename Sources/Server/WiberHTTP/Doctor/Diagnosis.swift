@@ -20,6 +20,8 @@ struct Diagnosis {
         var scan: ConsumerScan?
         var age = Duration.zero
         var isVisible: (TopicName) -> Bool = { _ in true }
+        /// Whether the reader may list a queue's jobs, whose errors can quote their payloads.
+        var showsErrors: (TopicName) -> Bool = { _ in true }
     }
 
     /// The documents at `/api/usage`, by node.

@@ -126,13 +126,15 @@ struct DoctorRoutes: Sendable {
         }
         if census == nil { compared?.addGap(state.node, "Its users are still being checked.") }
         let permissions = caller.user?.permissions ?? Permissions()
+        func may(_ endpoint: Endpoint) -> (TopicName) -> Bool {
+            { permissions.isUnrestricted || permissions.mayPublish(to: endpoint.subject($0.name)) }
+        }
         let visible = Diagnosis.Consumers(
             scan: scan?.value,
-            age: scan.map { .now - $0.started } ?? .zero
-        ) {
-            permissions.isUnrestricted
-                || permissions.mayPublish(to: Endpoint.consumerList.subject($0.name))
-        }
+            age: scan.map { .now - $0.started } ?? .zero,
+            isVisible: may(.consumerList),
+            showsErrors: may(.jobList)
+        )
         let diagnosis = Diagnosis(
             snapshot,
             visible,

@@ -23,7 +23,12 @@ enum QueueFindings {
             if let info = queue.info {
                 all.append(info.noWorkerSince.map { noWorkers(in: topic.name, info, for: age($0)) })
                 all.append(info.silentSince.map { silent(in: topic.name, info, for: age($0)) })
-                all.append(info.blockedSince.map { blocked(in: topic.name, info, for: age($0)) })
+                let reason = consumers.showsErrors(topic.name) ? queue.releaseReason : nil
+                if let since = info.blockedSince {
+                    all.append(blocked(in: topic.name, info, for: age(since), reason: reason))
+                } else if let count = info.failingReleases, info.failingAttempts == nil {
+                    all.append(returning(in: topic.name, releases: count, reason: reason))
+                }
                 all.append(info.failingAttempts.map { failing(in: topic.name, attempts: $0) })
                 all.append(info.deadDeletion.map { expiring(in: topic.name, at: $0) })
                 all.append(paused(topic.name, info))
@@ -62,18 +67,40 @@ enum QueueFindings {
         }
     }
 
-    private static func blocked(in queue: TopicName, _ info: QueueInfo, for age: UInt64) -> Finding
-    {
+    private static func blocked(
+        in queue: TopicName,
+        _ info: QueueInfo,
+        for age: UInt64,
+        reason: String?
+    ) -> Finding {
         Finding(severity: .warning, kind: .workersBlocked, topic: queue, weight: info.jobs.waiting)
         {
             .init(
                 title: "The workers of queue \(queue) cannot run its jobs",
                 cause: "\(backlog(of: info)) The workers have only handed jobs back for"
-                    + " \(Wording.duration(milliseconds: age)).",
+                    + " \(Wording.duration(milliseconds: age)).\(quote(reason))",
                 remedy: "`\(shell: "wiber job ls \(queue.name) --state retrying")` and the workers'"
                     + " logs show the errors. Fix their cause."
             )
         }
+    }
+
+    private static func returning(in queue: TopicName, releases: UInt64, reason: String?) -> Finding
+    {
+        Finding(severity: .notice, kind: .jobsFailing, topic: queue, weight: releases) {
+            .init(
+                title: "The oldest job of queue \(queue) keeps being handed back",
+                cause: "Workers have handed it back \(Wording.count(releases, "time")), which uses"
+                    + " no attempt.\(quote(reason))",
+                remedy: "Check `\(shell: "wiber job ls \(queue.name) --state retrying")`. Fix the"
+                    + " cause, or cancel the job."
+            )
+        }
+    }
+
+    /// A worker has written the reason, so its control characters are escaped.
+    private static func quote(_ reason: String?) -> String {
+        reason.map { " One job has the reason \($0.debugDescription)." } ?? ""
     }
 
     /// The queue cannot tell a busy HTTP worker from a dead one, so this is no warning.

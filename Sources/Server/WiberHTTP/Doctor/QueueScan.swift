@@ -16,6 +16,8 @@ struct QueueScan: Sendable {
         var lacksConsumer = false
         /// The newest move task, if this is a dead-letter queue.
         var lastTask: MoveTask?
+        /// The main line of the reason why a job was handed back, if that happens too often.
+        var releaseReason: String?
     }
 
     /// The maximum number of queues that get metrics.
@@ -68,6 +70,16 @@ struct QueueScan: Sendable {
             return Queue(lacksConsumer: true)
         }
         var queue = Queue(info: try QueueInfo.table.decode(try await call(.queueInfo).bytes))
+        if queue.info?.blockedSince != nil || queue.info?.failingReleases != nil {
+            for state in [JobState.retrying, .running] where queue.releaseReason == nil {
+                var query = JobQuery()
+                (query.state, query.limit) = (state, 16)
+                let reply = try? await call(.jobList, JobQuery.table.encode(query))
+                queue.releaseReason = reply.flatMap { try? JobPage.table.decode($0.bytes) }?.jobs
+                    .first { $0.releases > 0 && !$0.lastError.isEmpty }
+                    .map { JobErrorText.summary(of: $0.lastError) }
+            }
+        }
         if hasSources {
             queue.lastTask = try MoveTasks.table.decode(try await call(.moveList).bytes).tasks.first
         }

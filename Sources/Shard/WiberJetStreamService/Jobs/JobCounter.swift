@@ -11,7 +11,7 @@ import WiberTopic
 ///
 /// Only the count for one key visits jobs, in the subject index.
 final class JobCounter {
-    /// The number of attempts from which a job counts as failing.
+    /// The number of attempts or releases from which a job counts as failing.
     private static let failingMin: UInt64 = 10
     /// The longest time for which the deletion of a dead job is announced, in nanoseconds.
     private static let warningMax: UInt64 = 7 * 86_400 * 1_000_000_000
@@ -92,7 +92,9 @@ final class JobCounter {
         topic.read(first) { [self] job in
             guard job != nil || !topic.isRemoved(first) else { return readOldest() }
             info.oldest = job?.status.stored
-            let attempts = job?.status(in: task.progress)?.attempts ?? 0
+            let status: JobStatus? = job?.status(in: task.progress)
+            let (attempts, releases) = (status?.attempts ?? 0, status?.releases ?? 0)
+            if releases >= Self.failingMin { info.failingReleases = releases }
             if attempts >= Self.failingMin { info.failingAttempts = attempts }
             addWorkers()
         }

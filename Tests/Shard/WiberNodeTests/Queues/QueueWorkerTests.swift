@@ -79,7 +79,9 @@ struct QueueWorkerTests {
     func `workers that only hand jobs back with an error are blocked`(end: String) {
         let desk = JobDesk(nodes: 3)
         desk.add("a", in: .running)
-        desk.answer(#"-NAK {"release":true}"#, settling: .seconds(65))
+        let planned = #"-NAK {"release":true,"planned":true,"reason":"stopped"}"#
+        desk.answer(planned, settling: .seconds(65))
+        #expect(desk.job("INFO", "a")?.lastError == "stopped")
         #expect(desk.info.blockedSince == nil && desk.pull())
         desk.answer(#"-NAK {"release":true,"reason":"HTTP 401"}"#, settling: .seconds(50))
         #expect(desk.info.blockedSince == nil)
@@ -95,6 +97,16 @@ struct QueueWorkerTests {
             desk.answer(end)
         }
         #expect(desk.info.blockedSince == nil)
+    }
+
+    @Test func `the oldest job is reported once it was handed back ten times`() {
+        let desk = JobDesk()
+        desk.add("a")
+        for _ in 1...10 {
+            #expect(desk.info.failingReleases == nil && desk.pull())
+            desk.answer(#"-NAK {"release":true}"#)
+        }
+        #expect(desk.info.failingReleases == 10)
     }
 
     @Test func `the error of a release outlasts a restart`() {

@@ -8,7 +8,7 @@
 ///     0     8     created   the time at which the job was published, little-endian
 ///     8     4     attempts
 ///     12    4     releases
-///     16    n     value     JSON
+///     16    n     value     JSON, or from feature level 2 on the byte 0 and any bytes
 public struct JobResult: Equatable, Sendable {
     /// The job that has the result.
     public var job: JobIdentity
@@ -18,7 +18,7 @@ public struct JobResult: Equatable, Sendable {
     public var attempts: UInt64 = 0
     /// The deliveries that were handed back.
     public var releases: UInt64 = 0
-    /// The worker's JSON, which only an import can have made invalid.
+    /// The worker's bytes or JSON, which only an import can have made invalid.
     public var value: [UInt8]
 
     /// Creates the result of a job without attempts.

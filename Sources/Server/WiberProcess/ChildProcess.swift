@@ -75,7 +75,7 @@ package struct ChildProcess: Sendable {
     /// Starts `program`, which is searched in `PATH` unless it has a slash, and returns its ID.
     ///
     /// `streams` has the descriptors for the standard streams. The others get `/dev/null`.
-    static func spawn(
+    private static func spawn(
         _ program: String,
         words: [String],
         streams: [Int32: Int32],
@@ -97,23 +97,32 @@ package struct ChildProcess: Sendable {
         if let directory { _ = wiber_spawn_in_directory(&actions, directory) }
 
         // The calling thread may block signals, which the child must not inherit.
-        var (attributes, noSignals, allSignals) = (posix_spawnattr_t(), sigset_t(), sigset_t())
+        var (attributes, noSignals) = (posix_spawnattr_t(), sigset_t())
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
         posix_spawnattr_setsigmask(&attributes, &noSignals)
-        sigfillset(&allSignals)
-        posix_spawnattr_setsigdefault(&attributes, &allSignals)
         posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK | flags))
 
+        var id: Int32 = 0
+        let code = withVectors(words, environment) {
+            posix_spawnp(&id, program, &actions, &attributes, $0, $1)
+        }
+        guard code == 0 else { throw Failure(code: code) }
+        return id
+    }
+
+    /// Passes the arguments and the environment to `start` in the form that `execve` takes.
+    static func withVectors(
+        _ words: [String],
+        _ environment: [String: String],
+        start: ([UnsafeMutablePointer<CChar>?], [UnsafeMutablePointer<CChar>?]) -> Int32
+    ) -> Int32 {
         let words = words.map { strdup($0) } + [nil]
         // Only the main process of a service may report its state to systemd.
         let inherited = environment.filter { $0.key != "NOTIFY_SOCKET" }
         let variables = inherited.map { strdup("\($0.key)=\($0.value)") } + [nil]
         defer { for text in words + variables { free(text) } }
-        var id: Int32 = 0
-        let code = posix_spawnp(&id, program, &actions, &attributes, words, variables)
-        guard code == 0 else { throw Failure(code: code) }
-        return id
+        return start(words, variables)
     }
 
     /// Waits for the next part of the child's output, and returns `nil` at its end or on an error.

@@ -1,5 +1,5 @@
+import CWiber
 import Foundation
-import Synchronization
 
 /// One run of another program, with its input in memory and a limit on the output that is kept.
 ///
@@ -20,9 +20,6 @@ package struct ProgramRun: Sendable {
         package var errors: [UInt8] = []
     }
 
-    /// `POSIX_SPAWN_SETSID`, which the C library declares only with `_GNU_SOURCE`.
-    private static let newSession: Int32 = 0x80
-
     /// The program and its arguments, which no shell interprets.
     package var words: [String]
     /// All of its environment.
@@ -35,18 +32,27 @@ package struct ProgramRun: Sendable {
     package var errorBytesMax = 4 << 10
     /// The time between SIGTERM and SIGKILL.
     package var stopTimeout = Duration.seconds(5)
+    /// Gets each part of its standard error, and must not block.
+    package var onErrorOutput: (@Sendable ([UInt8]) -> Void)?
+    /// Without a supervisor, the program's children survive a crash of this process.
+    package var supervisor: ProgramSupervisor?
 
     /// Describes a run; `words` must not be empty.
     package init(_ words: [String]) { self.words = words }
 
     /// Whether the program is an executable file, either at its path or in `PATH`.
-    package var isExecutable: Bool {
-        let path = ProcessInfo.processInfo.environment["PATH"] ?? "/bin:/usr/bin"
+    package var isExecutable: Bool { file.map(Self.isExecutable) ?? false }
+
+    private var file: String? {
+        guard !words[0].contains("/") else { return words[0] }
+        let path = getenv("PATH").map { String(cString: $0) } ?? "/bin:/usr/bin"
         let folders = path.split(separator: ":", omittingEmptySubsequences: false)
-        let files = folders.map { "\($0.isEmpty ? "." : $0)/\(words[0])" }
-        return (words[0].contains("/") ? [words[0]] : files).contains {
-            access($0, X_OK) == 0 && access($0 + "/.", F_OK) != 0
-        }
+        return folders.lazy.map { "\($0.isEmpty ? "." : $0)/\(words[0])" }
+            .first(where: Self.isExecutable)
+    }
+
+    private static func isExecutable(_ file: String) -> Bool {
+        access(file, X_OK) == 0 && access(file + "/.", F_OK) != 0
     }
 
     /// Runs the program, and then kills whatever is left of its session.
@@ -76,13 +82,10 @@ package struct ProgramRun: Sendable {
 
         let pipes = try (input: PipeEnds(), output: PipeEnds(), errors: PipeEnds())
         let ends = [pipes.input.reading, pipes.output.writing, pipes.errors.writing]
-        let id = try ChildProcess.spawn(
-            words[0],
-            words: words,
-            streams: Dictionary(uniqueKeysWithValues: zip(STDIN_FILENO..., ends.map(\.number))),
-            environment: environment,
-            flags: Self.newSession | POSIX_SPAWN_SETSIGDEF
-        )
+        let place = try supervisor?.reservePlace() ?? .allocate(capacity: 1)
+        defer { if let supervisor { supervisor.free(place) } else { place.deallocate() } }
+        try start(streams: ends.map(\.number), writingIDTo: place)
+        let id = place.pointee
         for end in ends { end.close() }
         Thread.detachNewThread {
             // The process stays a zombie, so that no other group can get its ID before the kill.
@@ -100,9 +103,18 @@ package struct ProgramRun: Sendable {
         )
         var report = pump.runToEnd()
         report.exit = ChildProcess.wait(for: id)
-        // The first process of a container inherits the program's orphans.
-        while waitpid(-id, nil, 0) > 0 {}
         return report
+    }
+
+    private func start(
+        streams: [Int32],
+        writingIDTo place: UnsafeMutablePointer<Int32>
+    ) throws(ChildProcess.Failure) {
+        guard let file else { throw ChildProcess.Failure(code: ENOENT) }
+        let code = ChildProcess.withVectors(words, environment) {
+            wiber_start_session(file, $0, $1, streams, place)
+        }
+        guard code == 0 else { throw ChildProcess.Failure(code: code) }
     }
 }
 
@@ -134,19 +146,14 @@ private struct Pump {
             signalSession(SIGKILL)
             self.killTime = .now + Self.linger
         } while !hasExited || output.isOpen || errors.isOpen
-        signalSession(SIGKILL)
+        kill(-group, SIGKILL)
+        // The search for the session's other groups looks at every process of the machine.
+        if run.supervisor?.mayHaveProcesses(in: group) ?? true { signalSession(SIGKILL) }
         return report
     }
 
     /// Also reaches the children that have a group of their own, as `timeout` has.
-    private func signalSession(_ number: Int32) {
-        kill(-group, number)
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
-        for id in names.compactMap({ Int32($0) }) where getsid(id) == group && getpgid(id) != group
-        {
-            kill(id, number)
-        }
-    }
+    private func signalSession(_ number: Int32) { wiber_signal_sessions([group], 1, number) }
 
     private mutating func step() {
         if written == run.input.count { input.close() }
@@ -164,6 +171,7 @@ private struct Pump {
         }
         if waits[2].revents != 0 {
             let count = read(errors)
+            if count > 0 { run.onErrorOutput?(Array(buffer[..<count])) }
             report.errors += buffer[..<count].suffix(run.errorBytesMax)
             report.errors.removeFirst(max(0, report.errors.count - run.errorBytesMax))
         }
@@ -199,35 +207,6 @@ private struct Pump {
         let count = Glibc.read(descriptor.number, &buffer, buffer.count)
         if count == 0 || count < 0 && errno != EINTR { descriptor.close() }
         return max(0, count)
-    }
-}
-
-/// A file descriptor that is closed at the latest when it is released.
-private final class Descriptor: Sendable {
-    private let value: Atomic<Int32>
-
-    init(_ number: Int32) { value = Atomic(number) }
-
-    deinit { close() }
-
-    /// -1 after ``close()``, which `poll` ignores.
-    var number: Int32 { value.load(ordering: .relaxed) }
-    var isOpen: Bool { number >= 0 }
-
-    func close() {
-        let number = value.exchange(-1, ordering: .relaxed)
-        if number >= 0 { Glibc.close(number) }
-    }
-}
-
-private struct PipeEnds {
-    let reading: Descriptor
-    let writing: Descriptor
-
-    init() throws(ChildProcess.Failure) {
-        var ends: [Int32] = [-1, -1]
-        guard pipe(&ends) == 0 else { throw ChildProcess.Failure(code: errno) }
-        (reading, writing) = (Descriptor(ends[0]), Descriptor(ends[1]))
     }
 }
 

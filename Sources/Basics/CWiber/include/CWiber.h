@@ -55,6 +55,24 @@ int wiber_spawn_close_from(void *actions, int first);
 /// Adds an action to a `posix_spawn_file_actions_t` that changes the working directory.
 int wiber_spawn_in_directory(void *actions, const char *path);
 
+/// Starts a program in a session of its own, with three `streams`. Returns 0 or an error number.
+/// The ID is in `session` before the program runs. The program is killed when this thread ends.
+int wiber_start_session(const char *path, char *const *words, char *const *variables,
+                        const int *streams, int *session);
+
+/// Sends `signal` to all process groups of `count` sessions. It looks at every process.
+void wiber_signal_sessions(const int *sessions, int count, int signal);
+
+/// Forks a process that waits for the end of the pipe `lifeline`, and then kills the `sessions`.
+/// They are in shared memory, with 0 for an unused place. Returns its ID, or -1 with errno.
+int wiber_start_guardian(int lifeline, int *sessions, int capacity);
+
+/// Makes this process the parent of its orphaned descendants. Returns 0, or -1 with errno.
+int wiber_adopt_orphans(void);
+
+/// Waits until any child has ended, and leaves it a zombie. Returns its ID, or -1 with errno.
+int wiber_await_ended_child(void);
+
 /// Compresses `count` bytes into a zstd frame of at most `capacity` bytes.
 /// Returns the length of the frame, or 0 if it does not fit or compression fails.
 size_t wiber_zstd_compress(void *frame, size_t capacity, const void *bytes, size_t count);

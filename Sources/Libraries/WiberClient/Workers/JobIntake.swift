@@ -25,7 +25,9 @@ struct JobIntake: Sendable {
         consumer = try await Self.findConsumer(of: session)
         // No worker could renew the lease of a queue with `ack_wait: 0s`.
         let ackWait =
-            consumer.configuration.ackWait.flatMap { $0 < .milliseconds(1) ? nil : $0 }
+            (consumer.configuration.backoff.min() ?? consumer.configuration.ackWait).flatMap {
+                $0 < .milliseconds(1) ? nil : $0
+            }
             ?? .seconds(60)
         lease = session.worker.options.lease ?? min(ackWait, JobWorker.leaseMax)
     }
@@ -36,12 +38,16 @@ struct JobIntake: Sendable {
     mutating func run() async throws {
         let puller = try makePuller()
         while let count = try await session.freeSlots() {
-            try await pull(count, expiry: Puller.expiryMax, with: puller)
+            // Only a cancellation ends the wait with an error.
+            guard let limit = try? await session.worker.options.admit?() ?? count else { return }
+            try await pull(min(count, limit), expiry: Puller.expiryMax, with: puller)
         }
     }
 
     /// Withdraws the open pull, and passes its jobs to the session, which releases them.
     mutating func close() async throws {
+        // The pull of an ordinary consumer has no ID, and ends with its inbox.
+        guard consumer.isQueue else { return }
         let puller = try makePuller()
         while expectedCount > 0 {
             try await pull(expectedCount, expiry: Self.lastExpiry, with: puller)
@@ -49,14 +55,14 @@ struct JobIntake: Sendable {
     }
 
     private func makePuller() throws -> Puller {
-        try Puller(consumer, Puller.Options(lease: lease, id: pullID))
+        try Puller(consumer, consumer.isQueue ? .init(lease: lease, id: pullID) : .init())
     }
 
     /// Sends one request, and pauses if it fails.
     private mutating func pull(_ count: Int, expiry: Duration, with puller: Puller) async throws {
         try await detachArrivedJobs()
         expectedCount = count
-        puller.options.id = pullID
+        if consumer.isQueue { puller.options.id = pullID }
         await puller.start(count: count, expiry: expiry)
         while puller.isPulling {
             switch await puller.next() {
@@ -100,8 +106,7 @@ struct JobIntake: Sendable {
         var backoff = Backoff()
         while true {
             do {
-                let consumer = try await queue.workers()
-                try consumer.requireQueue(for: "A worker")
+                let consumer = try await checkedConsumer(of: session.worker)
                 if try await consumer.info().isPaused {
                     session.log(.warning, "the queue is paused")
                 }
@@ -109,7 +114,7 @@ struct JobIntake: Sendable {
             } catch let error as WiberError where queue.topic.jetStream.canRetry(after: error) {
                 warn(of: error, in: session)
                 try await backoff.pause()
-            } catch var error as WiberError {
+            } catch var error as WiberError where session.worker.options.consumer == nil {
                 // The library cannot quote for a shell, so its advice has only harmless names.
                 let isPlain: Bool = queue.name.isAlphanumeric(or: "_-") && queue.name.first != "-"
                 let advice = "Create it with `wiber queue add \(isPlain ? queue.name : "NAME")`."
@@ -123,6 +128,24 @@ struct JobIntake: Sendable {
                 throw error
             }
         }
+    }
+
+    private static func checkedConsumer(of worker: JobWorker) async throws -> Consumer {
+        guard let name = worker.options.consumer else {
+            let consumer = try await worker.queue.workers()
+            try consumer.requireQueue(for: "A worker")
+            return consumer
+        }
+        let consumer = try await worker.queue.topic.consumer(name)
+        guard !consumer.isQueue else {
+            throw WiberError(.unsupported, "\(worker.queue.name) is a job queue. Name no consumer.")
+        }
+        let settings = consumer.configuration
+        guard settings.ackPolicy == .explicit, settings.fields["deliver_subject"].text == nil else {
+            let text = "A worker needs a pull consumer with explicit acks, and \(name) is not one."
+            throw WiberError(.unsupported, text)
+        }
+        return consumer
     }
 
     private static func warn(of error: WiberError, in session: WorkerSession) {

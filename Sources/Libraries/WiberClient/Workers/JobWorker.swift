@@ -35,6 +35,12 @@ public struct JobWorker: Service, Sendable {
         ///
         /// The worker takes at most a quarter of the lease.
         package var leaseMargin = Duration.zero
+        /// A consumer of an ordinary topic, from which the worker pulls in place of a queue's.
+        ///
+        /// Its handler must neither return a result nor release a job.
+        package var consumer: String?
+        /// Waits before each pull, and returns the most jobs that the pull may take.
+        package var admit: (@Sendable () async throws -> Int)?
         /// Is called once for each job that the worker has received, after the answer.
         public var onReport: (@Sendable (Report) -> Void)?
 

@@ -67,6 +67,10 @@ public struct RunningJob: Sendable {
     public var releases: UInt64 { message.deliveryCount - min(message.deliveryCount, attempt) }
     /// The queue's limit on attempts at the time when the worker started, if it has one.
     public var attemptsMax: Int? { consumer.configuration.maxDeliveries }
+    /// Whether the server delays the next attempt after a failure.
+    package var hasRetryPolicy: Bool {
+        consumer.isQueue || consumer.configuration.metadata["wiber.retry"] != nil
+    }
 
     /// The job's key, if the queue has keys.
     public var key: String? {

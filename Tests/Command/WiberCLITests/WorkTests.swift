@@ -1,3 +1,4 @@
+import ArgumentParser
 import Foundation
 import Testing
 import WiberProcess
@@ -72,6 +73,31 @@ struct ProgramRunTests {
     }
 }
 
+@Suite("The surroundings of a program of wiber work")
+struct ProgramTargetTests {
+    @Test func `a program inherits only the credentials that the user passes on`() {
+        let kept = ["PATH": "/bin", "WIBER_SERVER": "n1:9101", "WIBER_TOKEN": "t"]
+        let all = kept.merging([
+            "WIBER_PASSWORD": "p", "WIBER_WEBHOOK_SECRET": "s", "NATS_URL": "nats://a:p@n1",
+            "WIBER_JOB_ID": "outer",
+        ]) { $1 }
+        #expect(ProgramTarget.inherited(all, passed: ["WIBER_TOKEN"]) == kept)
+    }
+
+    @Test func `each line of a log names its job, also if it comes in parts`() {
+        let log = ProgramLog(job: "mail j1")
+        #expect(log.text(adding: Array("a\nb".utf8), isLast: false) == "[mail j1] a\n")
+        #expect(log.text(adding: Array("\u{1b}".utf8), isLast: true) == "[mail j1] b\\x1b\n")
+    }
+
+    @Test func `the command takes several queues and consumers before the program`() throws {
+        let command = try WorkCommand.parse(["mail", "orders/billing", "--", "wc", "-w"])
+        #expect(command.sources.map(\.consumer) == [nil, "billing"])
+        #expect(command.command == ["wc", "-w"])
+        #expect(throws: (any Error).self) { try JobSource("orders/") }
+    }
+}
+
 @Suite("Retry-After (RFC 9110 §10.2.3)")
 struct RetryAfterTests {
     /// 2027-01-04T09:00:00Z.
@@ -97,30 +123,56 @@ struct RetryAfterTests {
     }
 }
 
-@Suite("Outages of the target of wiber work")
-struct OutageDetectorTests {
+@Suite("The health of the target of wiber work")
+struct TargetHealthTests {
     private let start = ContinuousClock.now
 
     private func at(_ seconds: Int) -> ContinuousClock.Instant { start + .seconds(seconds) }
 
-    @Test func `an outage of any length costs no attempt, and slows the worker down`() {
-        var outages = OutageDetector()
-        _ = outages.handled(0, startedAt: at(0))
-        let releases = (1...600).map { outages.doubtful(UInt64($0 % 3), at: at($0 * 60)) }
-        #expect(releases.allSatisfy { $0 != nil })
-        #expect(releases[0] == .init(pause: .milliseconds(250), delay: .seconds(2)))
-        #expect(releases[599] == .init(pause: .milliseconds(250), delay: .seconds(3_600)))
+    @Test(arguments: [(UInt64(1), UInt64(5)), (UInt64(3), UInt64(15))])
+    func `a doubtful failure uses an attempt after more releases if several jobs fail`(
+        jobs: UInt64,
+        limit: UInt64
+    ) {
+        var health = TargetHealth()
+        for job in 1...jobs {
+            let release = health.doubtful(job, releases: 99, at: at(0))
+            #expect(release == .init(pause: .milliseconds(250), delay: .seconds(2)))
+        }
+        #expect(health.doubtful(1, releases: limit - 1, at: at(60))?.delay == .seconds(30))
+        #expect(health.doubtful(1, releases: limit, at: at(90)) == nil)
+    }
+
+    @Test func `a throttled worker takes single jobs at growing intervals until one succeeds`() {
+        var health = TargetHealth()
+        #expect(health.admit(at: at(0)) == .all)
+        for (now, next) in [(0, 1), (1, 2), (2, 4), (4, 8)] {
+            #expect(health.throttled(for: .seconds(600), at: at(now)) == .seconds(600))
+            #expect(health.admit(at: at(now)) == .wait(until: at(next)))
+            #expect(health.admit(at: at(next)) == .one)
+        }
+        #expect(health.admit(at: at(8)) == .wait(until: at(16)))
+        #expect(health.handled(1, startedAt: at(8)) == true)
+        #expect(health.admit(at: at(9)) == .all)
+    }
+
+    @Test func `throttling ends by itself, and a job that is always refused lets others pass`() {
+        var health = TargetHealth()
+        let delays = (0...10).map { health.throttled(for: .seconds(1), at: at($0)) }
+        #expect(delays.first == .seconds(1) && delays.last == .seconds(5))
+        #expect(health.admit(at: at(11)) == .all)
+        #expect(health.throttled(for: .seconds(1), at: at(3_600)) == .seconds(1))
     }
 
     @Test func `twenty harmful jobs do not keep the next job from its turn`() throws {
-        var outages = OutageDetector()
+        var health = TargetHealth()
         var now = start
         var due: [ContinuousClock.Instant] = []
         while due.count < 20, now < at(30) {
             // The queue prefers a job that is due again to one that has not been tried.
             let job = due.firstIndex { $0 <= now } ?? due.count
             if job == due.count { due.append(now) }
-            let release = outages.doubtful(UInt64(job), at: now)
+            let release = health.doubtful(UInt64(job), releases: 0, at: now)
             now += try #require(release).pause
             due[job] = try now + #require(release).delay
         }
@@ -128,17 +180,17 @@ struct OutageDetectorTests {
     }
 
     @Test func `a job's failures count once a later job has been handled`() {
-        var outages = OutageDetector()
-        #expect(outages.doubtful(1, at: at(1)) != nil)
-        #expect(outages.handled(2, startedAt: at(2)) == true)
-        #expect(outages.doubtful(1, at: at(3)) == nil)
-        #expect(outages.doubtful(1, at: at(4)) == nil)
+        var health = TargetHealth()
+        #expect(health.doubtful(1, releases: 0, at: at(1)) != nil)
+        #expect(health.handled(2, startedAt: at(2)) == true)
+        #expect(health.doubtful(1, releases: 0, at: at(3)) == nil)
+        #expect(health.doubtful(1, releases: 0, at: at(4)) == nil)
     }
 
     @Test func `a job that began before the outage proves nothing`() {
-        var outages = OutageDetector()
-        #expect(outages.doubtful(1, at: at(1)) != nil)
-        #expect(outages.handled(2, startedAt: at(0)) == false)
-        #expect(outages.doubtful(1, at: at(3)) != nil)
+        var health = TargetHealth()
+        #expect(health.doubtful(1, releases: 0, at: at(1)) != nil)
+        #expect(health.handled(2, startedAt: at(0)) == false)
+        #expect(health.doubtful(1, releases: 0, at: at(3)) != nil)
     }
 }

@@ -14,8 +14,8 @@ enum TargetOutcome: Equatable {
     case failed(String)
     /// The target says that no attempt can succeed.
     case dead(String)
-    /// The target asks to get the job again after a delay.
-    case later(Duration)
+    /// The target asks to get this job, and fewer others, only after a delay.
+    case throttled(Duration, String)
     /// The job has not reached the target.
     case unreachable(String)
     /// The cause of the failure may be the job, or an outage of the target.

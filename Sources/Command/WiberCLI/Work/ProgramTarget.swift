@@ -1,4 +1,5 @@
 import Foundation
+import WiberAdminClient
 import WiberBase
 import WiberClient
 import WiberNodeClient
@@ -7,13 +8,30 @@ import WiberProcess
 /// Runs a program for each job.
 struct ProgramTarget: JobTarget {
     /// The longest time between SIGTERM and SIGKILL for a program that must stop.
-    static let stopTimeout = Duration.seconds(5)
+    static let stopTimeout = Duration.seconds(3)
     private static let prefix = "WIBER_JOB_"
+    private static let credentials =
+        [
+            ConnectionSettings.Key.user, .password, .token, .nkey, .credentials, .certificate, .key,
+            .context,
+        ]
+        .map(\.rawValue) + [WebhookSigner.variable]
 
     private var template: ProgramRun
+    private let source: JobSource
+    private let log: WorkLog
 
+    /// `passed` names the variables that programs get although they are credentials.
+    ///
     /// - Throws: ``ClientError`` if there is no such program.
-    init(_ words: [String]) throws {
+    init(
+        _ words: [String],
+        source: JobSource,
+        passed: [String],
+        supervisor: ProgramSupervisor?,
+        log: WorkLog
+    ) throws {
+        (self.source, self.log) = (source, log)
         template = ProgramRun(words)
         guard template.isExecutable else {
             throw ClientError.failed(
@@ -24,9 +42,19 @@ struct ProgramTarget: JobTarget {
         }
         template.outputBytesMax = TargetOutcome.outputBytesMax
         template.errorBytesMax = TargetOutcome.errorBytesMax
-        // A worker that a job has started must not pass that job's fields on.
-        template.environment = ProcessInfo.processInfo.environment.filter {
-            !$0.key.hasPrefix(Self.prefix)
+        template.supervisor = supervisor
+        template.environment = Self.inherited(ProcessInfo.processInfo.environment, passed: passed)
+        template.environment[Self.prefix + "CONSUMER"] = source.consumer
+    }
+
+    /// The part of the worker's environment that its programs get.
+    static func inherited(_ environment: [String: String], passed: [String]) -> [String: String] {
+        environment.filter { name, value in
+            // A worker that a job has started must not pass that job's fields on.
+            guard !name.hasPrefix(prefix) else { return false }
+            let isServer = [ConnectionSettings.Key.server.rawValue, "NATS_URL"].contains(name)
+            let isSecret = credentials.contains(name) || isServer && value.contains("@")
+            return !isSecret || passed.contains(name)
         }
     }
 
@@ -38,8 +66,17 @@ struct ProgramTarget: JobTarget {
         for (name, value) in Self.fields(of: job) {
             run.environment[Self.prefix + name] = value.replacing("\0", with: "\u{fffd}")
         }
+        let name = [source.description, job.key, job.id].compactMap(\.self).joined(separator: " ")
+        let lines = ProgramLog(job: name)
+        run.onErrorOutput = { log.relay($0, through: lines) }
         do {
-            return Self.outcome(of: try await run.run())
+            let report = try await run.run()
+            if !report.errors.isEmpty { log.relay([], through: lines, isLast: true) }
+            // The output of a program that has succeeded is its result, and no log.
+            if report.wasStopped || report.exit != .status(0) {
+                log.relay(report.output.suffix(64 << 10), through: lines, isLast: true)
+            }
+            return Self.outcome(of: report)
         } catch  where error.code == E2BIG {
             return .dead("The job's headers are too large for the environment of a program.")
         } catch {

@@ -13,11 +13,15 @@ import WiberTerminal
 /// of a lease. A failed write does not end the process either, whose programs would run on.
 final class WorkLog: Sendable {
     private static let backlogMax = 10_000
+    /// The limit on the programs' output that waits, in bytes.
+    private static let relayedBytesMax = 8 << 20
 
     private let format: OutputFormat
     private let stop: StopRequest
     private let queue = DispatchQueue(label: "wiber.work.output")
     private let lines = Mutex((waiting: 0, dropped: 0))
+    /// Has its own limit, so that the programs cannot crowd out the worker's lines.
+    private let relayed = Mutex((waiting: 0, dropped: 0))
     private let isBroken = Atomic(false)
     /// Before the start, the library would warn of the refused probe for a user's inbox.
     private let hasStarted = Atomic(false)
@@ -39,18 +43,45 @@ final class WorkLog: Sendable {
         return lines[0] + (lines[0].hasSuffix(".") ? " " : ": ") + rest
     }
 
-    func start(worker name: String, queue: String) {
+    func start(worker name: String, sources: [JobSource]) {
         hasStarted.store(true, ordering: .relaxed)
-        note("Starting worker \(name) for queue \(queue).")
+        let names = sources.map { ($0.consumer == nil ? "queue " : "consumer ") + $0.description }
+        note("Starting worker \(name) for \(names.joined(separator: ", ")).")
     }
 
     func note(_ text: String) {
         enqueue { Terminal.printError("wiber: \(Terminal.safe(text))") }
     }
 
-    func print(_ report: JobWorker.Report) {
+    /// Writes a part of a program's output to standard error, unless too much of it waits.
+    func relay(_ bytes: [UInt8], through program: ProgramLog, isLast: Bool = false) {
+        // A part also takes memory in the queue.
+        let size = bytes.count + 256
+        let hasSpace = relayed.withLock { relayed in
+            let hasSpace = relayed.waiting < Self.relayedBytesMax || bytes.isEmpty
+            if hasSpace { relayed.waiting += size } else { relayed.dropped += bytes.count }
+            return hasSpace
+        }
+        guard hasSpace else { return }
+        queue.async { [self] in
+            Terminal.write(program.text(adding: bytes, isLast: isLast))
+            let dropped = relayed.withLock { relayed in
+                defer { relayed = (relayed.waiting - size, 0) }
+                return relayed.dropped
+            }
+            guard dropped > 0 else { return }
+            let count = Units.count(dropped, "byte")
+            Terminal.printError("wiber: Left out \(count) of logs, which come too fast.")
+        }
+    }
+
+    /// The line names the `source` if the worker has several.
+    func print(_ report: JobWorker.Report, from source: JobSource, amongOthers: Bool) {
         let time = Date().formatted(.iso8601)
-        let line = format == .json ? Self.json(report, at: time) : Self.text(report, at: time)
+        let line =
+            format == .json
+            ? Self.json(report, of: source.consumer, at: time)
+            : Self.text(report, after: amongOthers ? "\(time) \(source)" : time)
         enqueue { [self] in
             guard !isBroken.load(ordering: .relaxed),
                 (try? FileHandle.standardOutput.write(contentsOf: Data((line + "\n").utf8))) == nil
@@ -88,12 +119,12 @@ final class WorkLog: Sendable {
         }
     }
 
-    private static func text(_ report: JobWorker.Report, at time: String) -> String {
+    private static func text(_ report: JobWorker.Report, after start: String) -> String {
         let job = report.job
         let name = [job.key, job.id].compactMap(\.self).joined(separator: " ")
         let attempt = "\(job.attempt)" + (job.attemptsMax.map { " of \($0)" } ?? "")
         let duration = Units.duration(milliseconds: milliseconds(of: report))
-        var line = "\(time) \(name): \(ending(of: report)) after \(duration), attempt \(attempt)."
+        var line = "\(start) \(name): \(ending(of: report)) after \(duration), attempt \(attempt)."
         if report.isResultDropped { line += " Its result could not be stored." }
         if report.outcome == nil { line += " The queue has not confirmed this." }
         if isTooLate(report) { line += " That was too late to count." }
@@ -101,10 +132,15 @@ final class WorkLog: Sendable {
         return Terminal.safe(line)
     }
 
-    private static func json(_ report: JobWorker.Report, at time: String) -> String {
+    private static func json(
+        _ report: JobWorker.Report,
+        of consumer: String?,
+        at time: String
+    ) -> String {
         var object = JSONObject()
         object.set("time", time)
         object.set("queue", report.job.queue)
+        object.set("consumer", consumer)
         object.set("key", report.job.key)
         object.set("id", report.job.id)
         object.set("attempt", report.job.attempt)

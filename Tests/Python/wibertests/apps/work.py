@@ -135,10 +135,25 @@ def check_programs():
     masks = queue.result(queue.add("signals", "exec grep -E 'Sig(Blk|Ign)' /proc/self/status")).split()[1::2]
     expect([int(mask, 16) & 0x7FFF_FFFF for mask in masks], [0, 0])
 
-    error = queue.error(queue.add("failing", "seq 99999 >&2; printf 'Boom\\033\\n  at main\\n' >&2; exit 3"))
-    assert error.startswith("Exit status 3\n") and "99999\nBoom" in error and error.endswith("at main"), error
+    error = queue.error(queue.add("failing", "seq 9999 >&2; printf 'Boom\\033\\n  at main\\n' >&2; exit 3"))
+    assert error.startswith("Exit status 3\n") and "9999\nBoom" in error and error.endswith("at main"), error
     worker.await_line("attempt 1 of 20. Exit status 3: Boom\\x1b\n")
     expect(queue.error(queue.add("hopeless", "echo Invalid >&2; exit 65"), "dead"), "Exit status 65\nInvalid")
+    worker.await_note("[mail acme hopeless] Invalid\n")
+    daemon = queue.result(queue.add("daemon", "setsid sh -c 'sleep 600 >&- 2>&- & echo $!'"))
+    orphan = queue.result(queue.add("orphan", "timeout 600 sleep 600 > /dev/null 2>&1 & echo $!"))
+    until(lambda: not Path(f"/proc/{orphan}").exists(), "the orphan to be reaped")
+    assert Path(f"/proc/{daemon}").exists()
+    worker.stop()
+    assert not Path(f"/proc/{daemon}").exists()
+
+    queue.cluster.run("topic", "add", "orders", "--subjects", "orders.>")
+    queue.cluster.run("consumer", "add", "orders", "billing")
+    worker = Worker("orders/billing", *SHELL)
+    queue.cluster.run("pub", "orders.new", "echo $WIBER_JOB_CONSUMER; test $WIBER_JOB_ATTEMPT = 2")
+    worker.await_note("[orders/billing @1] billing\n")
+    worker.await_line("orders/billing @1: done")
+    queue.result(queue.add("beside", "true"))
     worker.stop()
 
     program = Path("program")
@@ -151,7 +166,7 @@ def check_programs():
         worker.await_note(note)
     program.write_text("#!/bin/sh\ncat\n")
     expect(queue.result("patient"), "x")
-    worker.await_note("Jobs are running again.")
+    worker.await_note("Jobs of mail are running again.")
 
 
 def start_family(queue, job):
@@ -209,8 +224,12 @@ def check_stops():
     queue.result("late")
     queue.add("unit", "test -e unit && exit; touch unit; kill $PPID $$")
     worker.await_exit()
-    Worker(*SHELL)
+    worker = Worker(*SHELL)
     queue.result("unit")
+
+    await_end = start_family(queue, "killed")
+    worker.process.kill()
+    await_end()
 
 
 class Application(BaseHTTPRequestHandler):
@@ -255,7 +274,8 @@ def check_web():
     Path("secret").write_text(f"{SECRET}\n{OLD_SECRET}\n")
     worker = Worker("--url", url, "--secret-file", "secret", "-H", "Authorization:Bearer token", "--json")
 
-    queue.await_releases(queue.add("a.b/1", b"\xff\0", Wiber_Header_Host="evil", traceparent="00-1"), 2)
+    fields = {"Wiber_Header_Host": "evil", "traceparent": "00-1", "Wiber_Header_baggage": "a=1"}
+    queue.await_releases(queue.add("a.b/1", b"\xff\0", **fields), 2)
     worker.await_note("Connection refused")
     assert "Connection refused" in queue.status("a.b/1")["last_error"]
     application = start_application(port, [SECRET, OLD_SECRET])
@@ -264,7 +284,7 @@ def check_web():
         "Wiber-Queue": "mail", "Wiber-Job-Key": "acme", "Wiber-Job-Id": "a.b/1",
         "Wiber-Subject": "mail.acme.send", "Wiber-Attempt": "1", "Content-Type": "application/octet-stream",
         "Host": f"127.0.0.1:{port}", "Wiber-Header-Host": "evil", "traceparent": "00-1",
-        "Authorization": "Bearer token",
+        "Authorization": "Bearer token", "baggage": "a=1",
     }  # fmt: skip
     expect({name: application.requests[0][name] for name in wanted}, wanted)
     # A sequence would name another job after a restore, or in a new queue.
@@ -283,7 +303,7 @@ def check_web():
     for job, after in [("seconds", "7200"), ("date", formatdate(time.time() + 7_200, usegmt=True))]:
         queue.await_releases(add(job, status=429, after=after), 1)
         status = queue.status(job)
-        assert status.get("attempts", 0) == 0 and "last_error" in status, status
+        assert status.get("attempts", 0) == 0 and "HTTP 429" in status["last_error"], status
         early, late = (time.strftime("%Y-%m-%dT%H:%M", time.gmtime(time.time() + wait)) for wait in (6_600, 7_800))
         assert early < status["next"] < late, status
 

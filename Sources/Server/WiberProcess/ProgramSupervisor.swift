@@ -5,9 +5,9 @@ import Foundation
 /// (docs/design/jobs.md#the-supervisor-of-programs).
 ///
 /// It reaps every other child of the process too, so that process cannot use ``ChildProcess``.
+///
+/// SAFETY: `condition` guards all variables. A place in `sessions` has one writer at a time.
 package final class ProgramSupervisor: @unchecked Sendable {
-    // SAFETY: `condition` guards all variables. A place in `sessions` has one writer at a time.
-
     /// The largest number of programs that can run at once.
     package static let programsMax = 16_384
 

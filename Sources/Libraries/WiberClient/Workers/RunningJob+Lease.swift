@@ -69,6 +69,10 @@ extension RunningJob {
                 warn("the server refuses the details of an answer", reason: error.message)
                 wording += 1
             } catch let error as WiberError where consumer.topic.jetStream.canRetry(after: error) {
+                // An ordinary consumer does not reply if it no longer knows the message.
+                if !consumer.isQueue, state.access({ $0.leaseEnd }) < .now {
+                    return Confirmation(outcome: .stale, wording: wording, sent: sent)
+                }
                 if error.code == .timeout { patience = min(patience * 2, Self.patienceMax) }
                 try await backoff.pause()
             }

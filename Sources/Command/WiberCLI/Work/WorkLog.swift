@@ -23,6 +23,8 @@ final class WorkLog: Sendable {
     /// Has its own limit, so that the programs cannot crowd out the worker's lines.
     private let relayed = Mutex((waiting: 0, dropped: 0))
     private let isBroken = Atomic(false)
+    /// Whether the time for the programs' output has run out at the exit.
+    private let isOverdue = Atomic(false)
     /// Before the start, the library would warn of the refused probe for a user's inbox.
     private let hasStarted = Atomic(false)
 
@@ -64,9 +66,13 @@ final class WorkLog: Sendable {
         }
         guard hasSpace else { return }
         queue.async { [self] in
-            Terminal.write(program.text(adding: bytes, isLast: isLast))
-            let dropped = relayed.withLock { relayed in
-                defer { relayed = (relayed.waiting - size, 0) }
+            let isSkipped = isOverdue.load(ordering: .relaxed)
+            if !isSkipped { Terminal.write(program.text(adding: bytes, isLast: isLast)) }
+            let dropped = relayed.withLock { relayed -> Int in
+                relayed.waiting -= size
+                if isSkipped { relayed.dropped += bytes.count }
+                guard !isSkipped || relayed.waiting == 0 else { return 0 }
+                defer { relayed.dropped = 0 }
                 return relayed.dropped
             }
             guard dropped > 0 else { return }
@@ -96,7 +102,10 @@ final class WorkLog: Sendable {
     func finish() async -> Bool {
         let written = StopRequest()
         queue.async { written.make() }
-        await written.wait(upTo: .seconds(5))
+        await written.wait(upTo: .seconds(3))
+        // The lines about the last jobs wait behind the programs' output.
+        isOverdue.store(true, ordering: .relaxed)
+        await written.wait(upTo: .seconds(2))
         return written.isMade && !isBroken.load(ordering: .relaxed)
     }
 

@@ -212,7 +212,9 @@ private final class WebConnection: ChannelInboundHandler {
             part.withUnsafeReadableBytes { response?.body += $0.prefix(space) }
         case .end:
             guard let whole = response.take(), let promise = promise.take() else { return }
-            let canGoOn = whole.head.isKeepAlive && isWritten && isUsable
+            // After a 101, the decoder reads no further response.
+            let isHTTP = whole.head.status != .switchingProtocols
+            let canGoOn = isHTTP && whole.head.isKeepAlive && isWritten && isUsable
             if canGoOn { onIdle(self) } else { context.close(promise: nil) }
             promise.succeed(whole)
         }

@@ -178,11 +178,15 @@ struct WorkCommand: AsyncParsableCommand {
         }
         do {
             try await worker.run { await stop.wait() }
-        } catch let error as WiberError
-            where error.code == .consumerNotFound && source.consumer == nil
-        {
-            throw await Self.explained(error, of: queue.name, connection)
-        } catch is CancellationError {}
+        } catch is CancellationError {
+        } catch {
+            // Not every error names its queue.
+            if isOneOfMany { log.note("Stopping, because \(source) cannot be served.") }
+            guard let failure = error as? WiberError, failure.code == .consumerNotFound,
+                source.consumer == nil
+            else { throw error }
+            throw await Self.explained(failure, of: queue.name, connection)
+        }
     }
 
     /// A standby has no consumers, so a switchover would look like the loss of the queue.

@@ -89,7 +89,11 @@ extension JobCommand {
         private static func unquoted(_ json: [UInt8]) -> [UInt8] {
             json.withUnsafeBytes { bytes in
                 var reader = JSONReader(bytes)
-                return (try? reader.byteString())?.utf8 ?? json
+                // Half of a surrogate pair has no form in UTF-8.
+                guard let text = (try? reader.byteString())?.utf8,
+                    String(validating: text, as: UTF8.self) != nil
+                else { return json }
+                return text
             }
         }
 

@@ -117,6 +117,7 @@ def check_programs():
     queue = Queue(start_cluster())
     assert "Cannot find the program 'nothing'" in refusal("mail", "--", "nothing")
     assert "absent" in refusal("absent", "--", "true")
+    assert "because absent cannot be served" in refusal("mail", "absent", "--", "true")
     assert "either a command" in refusal("mail", status=64)
 
     worker = Worker("--concurrency", 4, *SHELL)
@@ -128,6 +129,9 @@ def check_programs():
     expect(queue.result(queue.add("json", """echo '{"pages": 3}'""")), {"pages": 3})
     expect(queue.result(queue.add("silent", "true\n" + "x" * 900_000)), None)
     assert queue.result(queue.add("long", "yes | head -c 9999999")) is None and queue.status("long")["result_dropped"]
+    queue.result(queue.add("surrogate", r"""printf %s '"\ud800"'"""))
+    wait = [BINARY, "job", "wait", "mail", "surrogate", "--key", "acme", "--raw"]
+    expect(subprocess.run(wait, capture_output=True, timeout=PATIENCE).stdout, rb'"\ud800"')
     expect(queue.result(queue.add("lines", "seq 2")), "1\n2\n")
     assert queue.result(queue.add("image", r"printf '\377\n'")) is None
     expect(queue.status("image")["result_base64"], "/wo=")

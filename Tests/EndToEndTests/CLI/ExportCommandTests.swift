@@ -7,7 +7,7 @@ extension EndToEnd {
         private struct Line: Decodable, Equatable {
             var subject: String
             var headers: [String: [String]]?
-            var data, dataBase64: String?
+            var data, dataBase64, headersBase64: String?
         }
 
         private func lines(_ text: String) throws -> [Line] {
@@ -28,6 +28,7 @@ extension EndToEnd {
                 {"subject":"events.a","data":"a\\nü","headers":{"R":["1","2"],"Nats-Msg-Id":["x"]}}
                 {"subject":"events.b","data_base64":"/wA="}
                 {"subject":"events","data":""}
+                {"subject":"events.d","data":"","headers_base64":"TkFUUy8xLjANCkJpbjog//4NCg0K"}
 
                 """
             let given =

@@ -72,17 +72,21 @@ struct ImportMark: Equatable {
 
     /// Returns a message without the mark and the condition that an import has added, if any.
     static func removed(from message: StoredMessage) -> StoredMessage {
-        guard message.id != nil, var headers = message.headers, Self(of: message) != nil else {
-            return message
-        }
+        guard let id = message.id, Self(of: message) != nil else { return message }
         var message = message
-        if headers.removeValue(forKey: header) == nil {
-            (message.id, headers[Header.id.description]) = (nil, nil)
+        var names = [header, Header.expectedID.description, Header.expectedTopic.description]
+        if Self(text: id) != nil {
+            message.id = nil
+            names.append(Header.id.description)
         }
-        for condition in [Header.expectedID, .expectedTopic] {
-            headers[condition.description] = nil
+        for name in names { message.headers?[name] = nil }
+        if message.headers?.isEmpty == true { message.headers = nil }
+        if let block = message.headersBase64?.withBytes({ Base64.decode($0) }) {
+            let lines = block.split(separator: 10, omittingEmptySubsequences: false)
+            let kept = lines.filter { line in !names.contains { line.starts(with: "\($0):".utf8) } }
+            let text = Base64.encode(Array(kept.joined(separator: [10])))
+            message.headersBase64 = String(decoding: text, as: UTF8.self)
         }
-        message.headers = headers.isEmpty ? nil : headers
         return message
     }
 }

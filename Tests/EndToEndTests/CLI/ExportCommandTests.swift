@@ -72,6 +72,14 @@ extension EndToEnd {
                 #expect(try node.run("history events --raw").output == "1\n2\n3\n")
                 try #require(node.run("topic purge events --yes").isSuccess)
             }
+
+            // A repetition must not count a line that was left out as stored.
+            try #require(node.run("topic add unique --dedup content").isSuccess)
+            let equal = ["a", "a", "b"].map { "{\"data\":\"\($0)\"}\n" }.joined()
+            for _ in 0..<2 {
+                let command = try node.wiber("topic", "import", "unique", input: equal)
+                #expect(!command.isSuccess && command.errors.contains("Left out 1,"), "\(command)")
+            }
         }
     }
 }

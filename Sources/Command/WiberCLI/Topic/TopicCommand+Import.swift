@@ -90,7 +90,10 @@ extension TopicCommand {
                 progress.finish()
                 printNotes(job)
                 let stored = job.summary.stored + job.summary.resumed
-                let state = stored == 0 ? "" : " Imported so far: \(Units.count(stored)). \(remedy)"
+                let duplicates = job.summary.duplicates
+                var state =
+                    duplicates == 0 ? "" : " Left out as duplicates: \(Units.count(duplicates))."
+                if stored > 0 { state += " Imported so far: \(Units.count(stored)). \(remedy)" }
                 let cause = Terminal.safe(error.failure.error)
                 throw ClientError.failed(error.failure.code, cause + state)
             }
@@ -111,6 +114,7 @@ extension TopicCommand {
                     throw ClientError.failed(.rejected, text + left + reason)
                 }
                 text += "\(left) whose IDs the topic already knows."
+                if !again { text += " To store every line, add --again." }
             }
             let output = Output(
                 topic: topic.text,

@@ -11,7 +11,7 @@ package final class TopicImport {
         package var stored = 0
         /// The number of messages at the start of the file that an earlier run has stored.
         package var resumed = 0
-        /// The number of messages that the topic has taken for duplicates.
+        /// The number of messages that the topic has taken for duplicates, also in earlier runs.
         package var duplicates = 0
         /// The number of stored messages that got another ID, and another subject.
         package var newIDs = 0, newSubjects = 0
@@ -103,7 +103,8 @@ package final class TopicImport {
         mark.base = target.isConsumed && !isRepetition ? 0 : confirmed
         mark.advance(over: first)
         let message = try message(in: first)
-        guard !isRepetition, let earlier = try newestMark() else { return pending.append(message) }
+        guard !isRepetition, let newest = try newestMarked(), let earlier = ImportMark(of: newest)
+        else { return pending.append(message) }
         mark.base = earlier.base
         while mark.count < earlier.count, let line = try input.next(waits: true) {
             mark.advance(over: line)
@@ -115,15 +116,18 @@ package final class TopicImport {
                     + " with the same message. To store every line of this file, add --again."
             )
         }
-        summary.resumed = Int(clamping: earlier.count)
+        // Each stored line took a sequence, so the lines beyond that number were left out.
+        let room = newest.sequence > earlier.base ? newest.sequence - earlier.base : .max
+        summary.resumed = Int(clamping: min(earlier.count, room))
+        summary.duplicates = Int(clamping: earlier.count) - summary.resumed
     }
 
-    private func newestMark() throws -> ImportMark? {
+    private func newestMarked() throws -> StoredMessage? {
         let file = mark.file
         let reader = HistoryReader(try TopicClient(servers: servers), topic: topic) {
             ImportMark(of: $0)?.file == file
         }
-        return try reader.newest(1).messages.last.flatMap(ImportMark.init(of:))
+        return try reader.newest(1).messages.last
     }
 
     /// Fills the next batch, and waits for the input only if there is nothing to store.

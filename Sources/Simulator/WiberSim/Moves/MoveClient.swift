@@ -220,9 +220,11 @@ final class MoveClient {
     private func cancel(_ job: QueueLog.Entry, in queue: MoveQueue) {
         end(job.number, in: queue) { [unowned self] in
             let subject = "$JS.API.JOB.CANCEL.\(scope(of: job, in: queue))"
+            checker.willCancel(job.number, in: queue)
             session.request(subject, Array(#"{"id":"\#(job.id)"}"#.utf8), world) {
                 [checker] reply, _ in
                 let status = reply.isRefusal ? nil : try? JobStatus.table.decode(reply.payload)
+                if !reply.isRefusal { checker.didAnswerCancel(job.number, in: queue) }
                 if status?.state == .canceled { checker.didCancel(job) }
             }
         }

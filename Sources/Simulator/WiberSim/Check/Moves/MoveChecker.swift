@@ -44,6 +44,12 @@ final class MoveChecker {
 
     func willEnd(_ number: Int, in queue: MoveQueue) { jobs[number]?.willEnd(in: queue) }
 
+    func willCancel(_ number: Int, in queue: MoveQueue) { jobs[number]?.willCancel(in: queue) }
+
+    func didAnswerCancel(_ number: Int, in queue: MoveQueue) {
+        jobs[number]?.didAnswerCancel(in: queue)
+    }
+
     func didCancel(_ entry: QueueLog.Entry) {
         check(entry) { $0.canceled() }
         world.statistics.features.jobs.cancels += 1

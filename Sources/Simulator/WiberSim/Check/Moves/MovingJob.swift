@@ -29,6 +29,8 @@ final class MovingJob {
 
     private var forms: [Form] = []
     private var isCanceled = false
+    /// The queue of each cancel that can still take effect.
+    private var openCancels: [MoveQueue] = []
 
     /// Whether the job is stored, and no client has tried to end it.
     var isUnfinished: Bool { !forms.isEmpty && !forms.contains(where: \.mayEnd) }
@@ -45,6 +47,14 @@ final class MovingJob {
         for form in forms where form.queue == queue { form.mayEnd = true }
     }
 
+    /// Notes a cancel by ID, which also ends the job if that reaches the queue before the request.
+    func willCancel(in queue: MoveQueue) { openCancels.append(queue) }
+
+    /// Notes that the leader has performed such a cancel, whether or not it has found the job.
+    func didAnswerCancel(in queue: MoveQueue) {
+        if let index = openCancels.firstIndex(of: queue) { openCancels.remove(at: index) }
+    }
+
     /// Notes the confirmation of a cancel.
     func canceled() -> String? {
         isCanceled = true
@@ -56,6 +66,7 @@ final class MovingJob {
     func stored(_ entry: QueueLog.Entry, in queue: MoveQueue) -> String? {
         guard form(in: queue.name, entry.sequence, entry.time) == nil else { return nil }
         let new = Form(entry, in: queue)
+        new.mayEnd = openCancels.contains(queue)
         defer { forms.append(new) }
         if isCanceled { return "returns after its cancel" }
         guard entry.id == forms.first?.entry.id ?? entry.id else { return "gets another ID" }

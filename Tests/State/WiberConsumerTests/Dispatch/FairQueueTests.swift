@@ -299,7 +299,7 @@ import WiberBase
         publish("big", times: 50)
         rig.pull(50) { _ in }
         rig.publish("small")
-        #expect(subjects { rig.wait(milliseconds: 2_000) } == ["big", "small"])
+        #expect(subjects { rig.wait(milliseconds: 2_000) } == ["small", "big"])
     }
 
     @Test func `other limits apply at once, without reading the backlog again`() {

@@ -29,9 +29,9 @@ struct TurnOrderTests {
 
     /// Returns the subjects of the messages that a request gets.
     private func pull(_ batch: UInt64) -> [String] {
-        rig.host.deliveries = []
+        let earlier = rig.host.deliveries.count
         rig.pull(batch)
-        return rig.host.deliveries.compactMap {
+        return rig.host.deliveries.dropFirst(earlier).compactMap {
             rig.host.messages[$0.delivery.sequence.rawValue]?.subject
         }
     }
@@ -67,7 +67,7 @@ struct TurnOrderTests {
         publish("b", times: 30)
         #expect(pull(8).count { $0 == "a" } == 2)
         for finished: UInt64 in 21...44 {
-            rig.ack(finished)
+            #expect(rig.ack(finished))
             #expect(pull(1) == ["b"])
         }
         #expect(pull(5).joined() == "aaaaa")

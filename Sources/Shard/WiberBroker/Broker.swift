@@ -168,6 +168,13 @@ package final class Broker {
         commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
     }
 
+    /// Follows an entry that this replica has applied.
+    package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
+        // Idle time is also measured on the monotonic clock, because log time can jump.
+        if chunk.header.count > 0 { idle.markUsed(slot) }
+        consumerLog.didApply(chunk, in: slot)
+    }
+
     /// Continues the work that waited for a commit.
     package func didCommit(in slot: GroupSlot) {
         if groups[slot].isLeader { retention.loadHead(slot) }

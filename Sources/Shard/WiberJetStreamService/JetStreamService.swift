@@ -105,6 +105,12 @@ package final class JetStreamService {
         responder.counts[account] ?? (0, 0)
     }
 
+    /// Checks the pulls and the requests that wait for a group's leader.
+    package func roleChanged(in slot: GroupSlot) {
+        pulls.checkTerm(slot)
+        requester.checkLeader(of: slot)
+    }
+
     /// Continues with the requests and responses that the last turn left over.
     package func resumeLeftovers() {
         responder.scheduler.resume()

@@ -308,6 +308,10 @@ public enum OpenAPI {
             json.raw("Revision", object(["revision": count]))
             json.raw("Problem", problem)
         }
+        writeResponsesAndSchemes(into: &json)
+    }
+
+    private static func writeResponsesAndSchemes(into json: inout JSONWriter) {
         json.object("responses") { json in
             json.object("Problem") { json in
                 json.field(

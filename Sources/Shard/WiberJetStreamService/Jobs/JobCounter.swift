@@ -47,7 +47,8 @@ final class JobCounter {
             info.jobs.running += UInt64(open.running)
             info.jobs.retrying += UInt64(open.retrying)
             info.dueRetries += UInt64(open.due)
-            if !Mutant.dyingJobsUncounted.isOn { info.jobs.dead += UInt64(open.dead) }
+            info.jobs.dead += UInt64(open.dead)
+            if Mutant.dyingJobsUncounted.isOn { info.jobs.dead -= UInt64(open.dead) }
             known += UInt64(open.waiting + open.running + open.retrying + open.dead)
         }
         info.jobs.waiting += live - min(live, known)

@@ -22,8 +22,7 @@ extension ShardCore: ReplicaDelegate {
 
     package func roleChanged(_ change: RoleChange, in slot: GroupSlot) {
         if change.role != .leader { stopLeading(slot) }
-        jetStream.pulls.checkTerm(slot)
-        jetStream.requester.checkLeader(of: slot)
+        jetStream.roleChanged(in: slot)
         if let leader = change.leader {
             broker.publisher.failForwards(of: replicas.groups[slot].id, exceptTo: leader)
             replicas.readIndex.leaderChanged(slot)
@@ -56,10 +55,8 @@ extension ShardCore: ReplicaDelegate {
     }
 
     package func didApply(_ chunk: Chunk, in slot: GroupSlot) {
-        // Idle time is also measured on the monotonic clock, because log time can jump.
-        if chunk.header.count > 0 { broker.idle.markUsed(slot) }
         if slot == .meta { applier.apply(chunk) }
-        broker.consumerLog.didApply(chunk, in: slot)
+        broker.didApply(chunk, in: slot)
         consumers.didApply(chunk, in: slot)
         copies.didApply(chunk, in: slot)
         if chunk.header.kind == .trim { broker.retention.applyTrim(slot, chunk) }

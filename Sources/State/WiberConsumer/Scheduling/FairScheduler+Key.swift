@@ -85,7 +85,8 @@ extension FairScheduler {
     }
 
     func weight(of slot: Int) -> UInt8 {
-        keys[slot].hasRecord && !Mutant.keyWeightIgnored.isOn ? limits(of: slot).weight : 1
+        if Mutant.keyWeightIgnored.isOn { return 1 }
+        return keys[slot].hasRecord ? limits(of: slot).weight : 1
     }
 
     /// Returns a key's weight, and its messages in flight that do not wait for another turn.
@@ -93,9 +94,8 @@ extension FairScheduler {
     /// An ordered key has a turn only while none of its messages is running.
     func load(of slot: Int) -> FairLines.Load {
         var load = FairLines.Load(weight: weight(of: slot))
-        guard !settings.keepsKeyOrder, batches == nil, !Mutant.keyKeepsTurn.isOn else {
-            return load
-        }
+        if Mutant.keyKeepsTurn.isOn { return load }
+        guard !settings.keepsKeyOrder, batches == nil else { return load }
         let inFlight = keys[slot].inFlight
         load.running = inFlight - min(inFlight, UInt32(clamping: retries.count(of: slot)))
         return load

@@ -35,7 +35,7 @@ final class EventStream {
     var selection: SubscriptionID?
     /// The next sequence to consider.
     private(set) var position = Sequence.zero
-    /// Whether the feed has passed over the stream because it ``isCongested``.
+    /// Whether the feed has skipped this stream because its output was full (``isCongested``).
     var awaitsOutput = false
     /// Whether the client has left, or the stream has failed.
     var isOver: Bool { exchange.isOver }

@@ -240,10 +240,18 @@ package final class Broker {
                 )
             }
         }
-        if groups.withTopic(slot, { command.mayDeleteJobs(in: $0) }),
-            !jobs.outcomes.prepareDeletion(slot)
-        {
-            return cluster.commands.answer(origin, .notNow)
+        if groups.withTopic(slot, { command.mayDeleteJobs(in: $0) }) {
+            if jobs.dependencies.isInUse(slot) {
+                guard let workflows = jobs.dependencies.table(slot) else {
+                    return cluster.commands.answer(origin, .notNow)
+                }
+                if let text = command.refusal(for: workflows) {
+                    return purger.refuseAsLeader(origin, CommandRefusal(.badState, text), slot)
+                }
+            }
+            guard jobs.outcomes.prepareDeletion(slot) else {
+                return cluster.commands.answer(origin, .notNow)
+            }
         }
         backups.finishedJobs.willPerform(command.plain, slot)
         if case .erase(let sequence) = command { return copyEraser.erase(sequence, slot, origin) }
@@ -273,7 +281,7 @@ package final class Broker {
     /// The current length and the limit of each bounded queue.
     package var queueLimits: [QueueLimit] {
         publisher.queueLimits + autoCreation.queueLimits + backups.queueLimits
-            + messages.queueLimits
+            + messages.queueLimits + [jobs.dependencies.queueLimit]
     }
 
     /// The metrics of all components.

@@ -55,10 +55,10 @@ public struct ChunkBuilder: Sendable {
         time: Timestamp,
         digest: Digest128? = nil,
         form: JobForm? = nil,
-        isMarked: Bool = false
+        marks: JobMarks = []
     ) -> Int {
         if let digest { add(digest) }
-        if form != nil || isMarked { add(form, isMarked: isMarked) }
+        if form != nil || !marks.isEmpty { add(form, marks) }
         if RedrivenCopy.isCopy(message) { add(formByte: ChunkHeader.copyForm) }
         let start = beginBody()
         message.encode(into: &bodies)
@@ -70,7 +70,7 @@ public struct ChunkBuilder: Sendable {
 
     /// Adds a message whose body is already encoded, as forwarding nodes send it.
     ///
-    /// - Precondition: as ``append(_:time:digest:form:isMarked:)``, and `body` decodes.
+    /// - Precondition: as ``append(_:time:digest:form:marks:)``, and `body` decodes.
     public mutating func append(
         encoded body: UnsafeRawBufferPointer,
         hasID: Bool,
@@ -78,11 +78,11 @@ public struct ChunkBuilder: Sendable {
         time: Timestamp,
         digest: Digest128? = nil,
         form: JobForm? = nil,
-        isMarked: Bool = false,
+        marks: JobMarks = [],
         isCopy: Bool = false
     ) {
         if let digest { add(digest) }
-        if form != nil || isMarked { add(form, isMarked: isMarked) }
+        if form != nil || !marks.isEmpty { add(form, marks) }
         if isCopy { add(formByte: ChunkHeader.copyForm) }
         let start = beginBody()
         bodies.append(contentsOf: body)
@@ -98,8 +98,8 @@ public struct ChunkBuilder: Sendable {
     }
 
     /// Stores the form of the next row.
-    private mutating func add(_ form: JobForm?, isMarked: Bool) {
-        add(formByte: (form?.rawValue ?? 0) | (isMarked ? ChunkHeader.jobMark : 0))
+    private mutating func add(_ form: JobForm?, _ marks: JobMarks) {
+        add(formByte: (form?.rawValue ?? 0) | marks.rawValue)
     }
 
     /// Stores the byte of the next row in the column of forms, unless the row has one.

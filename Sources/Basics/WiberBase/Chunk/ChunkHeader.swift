@@ -61,9 +61,9 @@ public enum ChunkKind: UInt16, Sendable {
 ///     …     12·m  removals          see ``Removal``; the checksum covers them
 ///     …     16·n  digests           with flag 1024, a ``Digest128`` or zeros for each row; the
 ///                                   checksum covers them
-///     …     n     forms             with flag 4096, a ``JobForm`` or 0 for each row, plus 128 if
-///                                   the job states a ``JobDeadline``, or 127 for a
-///                                   ``RedrivenCopy``; the checksum covers them
+///     …     n     forms             with flag 4096, a ``JobForm`` or 0 for each row, plus its
+///                                   ``JobMarks``, or 127 for a ``RedrivenCopy``; the checksum
+///                                   covers them
 ///     …           bodies            see ``MessageBody``
 ///
 /// The leader computes the topic's statistics and puts them in the header. A follower therefore
@@ -101,8 +101,6 @@ public struct ChunkHeader: Equatable, Sendable {
     static let hasFormsFlag: UInt16 = 4_096
     static let followsPauseFlag: UInt16 = 8_192
     static let stopsWindowFlag: UInt16 = 16_384
-    /// The bit in a row's form that stands for ``MessageBody/isMarkedJob``.
-    static let jobMark: UInt8 = 128
     /// The form of a row that is a ``RedrivenCopy``.
     static let copyForm: UInt8 = 127
 

@@ -21,7 +21,7 @@ public struct StoredRow {
     public let body: UnsafeRawBufferPointer?
 
     /// The form of the message, if it is one in a job queue.
-    public var form: JobForm? { JobForm(rawValue: formByte & ~ChunkHeader.jobMark) }
+    public var form: JobForm? { JobForm(rawValue: formByte & ~JobMarks.all.rawValue) }
 
     /// The message, unless the chunk lacks its body.
     public var message: Message? {
@@ -94,16 +94,24 @@ extension Chunk {
         _ visit: (Sequence, JobForm, _ length: UInt32, _ isMarked: Bool) -> Void
     ) {
         forEachFormByte { sequence, byte, length in
-            guard let form = JobForm(rawValue: byte & ~ChunkHeader.jobMark) else { return }
-            visit(sequence, form, length, byte & ChunkHeader.jobMark != 0)
+            guard let form = JobForm(rawValue: byte & ~JobMarks.all.rawValue) else { return }
+            visit(sequence, form, length, JobMarks(rawValue: byte).contains(.special))
         }
     }
 
     /// Calls `visit` with each job whose headers state a ``JobDeadline``, without reading bodies.
     public func forEachStatedDeadline(_ visit: (Sequence) -> Void) {
         forEachFormByte { sequence, byte, _ in
-            let isDead: Bool = byte & ~ChunkHeader.jobMark == JobForm.dead.rawValue
-            if byte & ChunkHeader.jobMark != 0, !isDead { visit(sequence) }
+            let isDead: Bool = byte & ~JobMarks.all.rawValue == JobForm.dead.rawValue
+            if JobMarks(rawValue: byte).contains(.special), !isDead { visit(sequence) }
+        }
+    }
+
+    /// Calls `visit` with each job that has a ``WorkflowPlace``, without reading bodies.
+    public func forEachWorkflowJob(_ visit: (Sequence) -> Void) {
+        forEachFormByte { sequence, byte, _ in
+            guard byte != ChunkHeader.copyForm else { return }
+            if JobMarks(rawValue: byte).contains(.ofWorkflow) { visit(sequence) }
         }
     }
 

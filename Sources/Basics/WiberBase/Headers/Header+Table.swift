@@ -8,8 +8,9 @@
 extension Header {
     /// The rows, by feature.
     package static let sections = [
-        timeSection, publishSection, batchSection, scheduleSection, deadSection, copySection,
-        requestSection, traceSection, mqttSection, sqsSection, httpSection, reservedSection,
+        timeSection, publishSection, batchSection, scheduleSection, workflowSection, deadSection,
+        copySection, requestSection, traceSection, mqttSection, sqsSection, httpSection,
+        reservedSection,
     ]
 
     // MARK: Delays, priorities and time
@@ -133,10 +134,17 @@ extension Header {
     package static let uniqueID = Self("Wiber-Unique-Id", .client,
         "The ID of a job that is added only if no unfinished job of its key has that ID.",
         [.allowedOverHTTP])
+    package static let replaceID = Self("Wiber-Replace-Id", .client,
+        "The ID of a job that replaces the unfinished job of its key with that ID.",
+        [.allowedOverHTTP])
+    package static let predecessor = Self("Wiber-Predecessor", .server,
+        "The sequence of the running job that a replacing job had to wait for.", [.refusedInJob])
+    package static let attemptsMax = Self("Wiber-Max-Attempts", .client,
+        "The job's own limit of attempts, in place of that of its queue.", [.allowedOverHTTP])
     package static let jobID = Self("Wiber-Job-Id", .server,
         "The ID of a job in a queue.", [.refusedInJob])
     package static let jobSubject = Self("Wiber-Job-Subject", .server,
-        "The subject of a delayed or dead job, which its queue stores under another one.",
+        "The subject of a delayed, blocked or dead job, which its queue stores under another one.",
         [.refusedInJob])
     package static let attempt = Self("Wiber-Attempt", .server,
         "The number of a job's attempt, if releases have made it lower than that of its delivery.",
@@ -165,10 +173,28 @@ extension Header {
             + "\n[schedules of job queues](../how-to/run-a-job-queue.md#run-a-job-every-night-or-on-another-schedule).",
         [
             .schedules, .schedule, .scheduleTarget, .scheduleSource, .scheduleTimeToLive,
-            .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .uniqueID, .jobID,
-            .jobSubject, .attempt, .jobSchedule, .expires, .expiresFrom, .jobCreated,
-            .firstDelivery, .follows,
+            .scheduleTimeZone, .scheduleRollup, .scheduler, .scheduleNext, .uniqueID, .replaceID,
+            .predecessor, .attemptsMax, .jobID, .jobSubject, .attempt, .jobSchedule, .expires,
+            .expiresFrom, .jobCreated, .firstDelivery, .follows,
         ])
+
+    // MARK: Workflows
+
+    package static let workflow = Self("Wiber-Workflow", .client,
+        "The name of the job's workflow, which is unique within its key.", [.allowedOverHTTP])
+    package static let step = Self("Wiber-Step", .client,
+        "The job's step, from 1. The job waits until all lower steps are done.", [.allowedOverHTTP])
+    package static let always = Self("Wiber-Always", .client,
+        "true: the job also runs if a lower step is stuck or canceled.", [.allowedOverHTTP])
+    package static let lowerSteps = Self("Wiber-Lower-Steps", .server,
+        "In a job that runs always: done, stuck or canceled.", [.refusedInJob])
+    package static let workflowPlace = Self("Wiber-Workflow-Place", .server,
+        "The workflow's first sequence, and the number of its jobs so far.", [.refusedInJob])
+
+    private static let workflowSection = Section(
+        "Workflows",
+        "See [workflows](workflows.md).",
+        [.workflow, .step, .always, .lowerSteps, .workflowPlace])
 
     // MARK: Dead letters
 

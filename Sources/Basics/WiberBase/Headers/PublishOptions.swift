@@ -25,6 +25,8 @@ public struct PublishOptions: Sendable {
         case scheduler
         case scheduleNext
         case replaces
+        case replaceID
+        case workflow
         case delay
 
         @inlinable var bit: UInt32 { 1 &<< UInt32(truncatingIfNeeded: rawValue) }
@@ -53,6 +55,8 @@ public struct PublishOptions: Sendable {
             case .scheduler: .scheduler
             case .scheduleNext: .scheduleNext
             case .replaces: .replaces
+            case .replaceID: .replaceID
+            case .workflow: .workflow
             case .delay: .delay
             }
         }
@@ -111,7 +115,7 @@ public struct PublishOptions: Sendable {
     /// Whether a header sets the event time or a logical clock.
     public var hasTimeHeader: Bool { has(.eventTime) || has(.after) || has(.lamport) }
 
-    /// Whether the message is an increment, is delayed, or sets or cancels a schedule.
+    /// Whether the message is an increment, is delayed, concerns a schedule or depends on jobs.
     @inlinable
     public var usesFeature: Bool { present.filled >= Option.counter.bit }
 

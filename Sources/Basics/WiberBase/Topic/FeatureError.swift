@@ -105,11 +105,21 @@ public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
     case schedulerInvalid = 10_212
     /// `Nats-Schedule-Time-Zone` is not an IANA name, such as `Europe/Berlin`.
     case timeZoneInvalid = 10_223
+    /// A workflow takes no job for this step, because a later step has started or a job was
+    /// canceled.
+    ///
+    /// Add all jobs in one request, or in the order of their steps.
+    case stepClosed = 19_001
+    /// The queue's leader has no memory for more jobs of workflows.
+    ///
+    /// Let workflows end, or shorten the deduplication window for which they are kept.
+    case workflowsFull = 19_002
 
     /// JetStream's `code`, which is an HTTP status.
     public var status: UInt64 {
         switch self {
-        case .atomicTooMany, .fastTooMany: 429
+        case .atomicTooMany, .fastTooMany, .workflowsFull: 429
+        case .stepClosed: 409
         case .levelRequired: 412
         case .rollupInBatch: 500
         case _: 400
@@ -159,6 +169,10 @@ public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
         case .fastTooMany: "batch publish too many inflight"
         case .schedulerInvalid: "message schedules invalid scheduler"
         case .timeZoneInvalid: "message schedules time zone is invalid"
+        case .stepClosed: "cannot add the job"
+        case .workflowsFull:
+            "cannot add the job: the workflows have used up their memory on the queue's leader. Try"
+                + " again once some have ended, and have left the deduplication window."
         }
     }
 }

@@ -77,11 +77,6 @@ public struct JobArrival: Equatable, Sendable {
 }
 
 extension MessageBody {
-    /// Whether the chunk of a job queue marks the message's row.
-    ///
-    /// A marked dead job is departing. Any other marked job states a ``JobDeadline``.
-    public var isMarkedJob: Bool { JobDeadline.isStated(in: self) || JobDeparture(self) != nil }
-
     fileprivate func words(of header: Header) -> [ByteString]? {
         guard let value = NATSHeaders.bytes(of: header, in: headers), value.count <= 1_024 else {
             return nil

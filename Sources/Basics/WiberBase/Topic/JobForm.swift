@@ -8,8 +8,12 @@
 ///     schedule  $JOB.schedule.<name>  the next run  none
 ///     result    $JOB.result[.<key>]   none          none
 ///     tasks     $JOB.tasks            none          none
+///     blocked   $JOB.blocked[.<key>]  none          the job's own subject
+///     outcome   $JOB.outcome[.<key>]  none          none
+///     history   $JOB.history[.<key>]  none          none
+///     run       $JOB.run.<schedule>   none          none
 ///
-/// Chunks store the raw values.
+/// Chunks store the raw values. The forms from `blocked` on need feature level 2.
 public enum JobForm: UInt8, CaseIterable, Sendable {
     /// A job that is not due yet.
     case delayed = 1
@@ -21,6 +25,15 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
     case result = 4
     /// The list of the queue's move tasks (docs/design/jobs.md#dead-letter-queues).
     case tasks = 5
+    /// A job that waits for the lower steps of its workflow, or for the running job that it
+    /// replaces (docs/design/workflows.md).
+    case blocked = 6
+    /// The ``JobRecord`` of a workflow's job.
+    case outcome = 7
+    /// The ``JobRecord`` of one of the last jobs that have ended.
+    case history = 8
+    /// The ``JobRecord`` of one of the last runs of a schedule.
+    case run = 9
 
     /// The start of the subjects of all forms, to which no client of a queue may publish.
     public static let subjectRoot: ByteString = "$JOB."
@@ -29,11 +42,17 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
     public init?(subject: some Collection<UInt8>) {
         guard Self.isReserved(subject) else { return nil }
         let word = subject.dropFirst(Self.subjectRoot.utf8.count).prefix { $0 != Self.dot }
-        guard let form = Self.allCases.first(where: { word.elementsEqual($0.word.utf8) }) else {
-            return nil
-        }
-        self = form
+        guard word.count <= 8,
+            let index = Self.codes.firstIndex(of: Self.code(of: word)), word.first != 0
+        else { return nil }
+        self = Self.allCases[index]
     }
+
+    /// Whether a message of this form is a job that has not ended, or is dead.
+    public var isJob: Bool { self == .delayed || self == .dead || self == .blocked }
+
+    /// Whether a message of this form is a ``JobRecord``.
+    public var isRecord: Bool { self == .outcome || self == .history || self == .run }
 
     /// Returns whether a subject starts with ``subjectRoot``.
     public static func isReserved(_ subject: some Collection<UInt8>) -> Bool {
@@ -69,6 +88,12 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
     }
 
     private static let dot = UInt8(ascii: ".")
+    /// The words of all forms as numbers, because each stored message is compared with them.
+    private static let codes: [UInt64] = allCases.map { code(of: $0.word.utf8) }
+
+    private static func code(of word: some Collection<UInt8>) -> UInt64 {
+        word.reduce(0) { $0 << 8 | UInt64($1) }
+    }
 
     private var word: String {
         switch self {
@@ -77,6 +102,10 @@ public enum JobForm: UInt8, CaseIterable, Sendable {
         case .schedule: "schedule"
         case .result: "result"
         case .tasks: "tasks"
+        case .blocked: "blocked"
+        case .outcome: "outcome"
+        case .history: "history"
+        case .run: "run"
         }
     }
 }

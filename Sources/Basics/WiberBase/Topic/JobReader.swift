@@ -39,10 +39,11 @@ public struct JobReader: Sendable {
     /// ready job with a key its ``listName(of:key:)``.
     /// A dead job also has the alias of its ``DeadReceipt``.
     /// An unfinished run has its schedule's ``ScheduledRun/listName(of:)``.
-    /// A result has only its ``JobIdentity/resultName``.
+    /// A result and a ``JobRecord`` have only the ``JobIdentity/resultName``.
     public func forEachAlias(of body: MessageBody, _ use: (UnsafeRawBufferPointer) -> Void) {
         guard let id = Self.id(of: body) else {
-            return JobResult.job(of: body)?.resultName.withUnsafeBytes(use) ?? ()
+            let job: JobIdentity? = JobResult.job(of: body) ?? JobRecord.job(of: body)
+            return job?.resultName.withUnsafeBytes(use) ?? ()
         }
         withKey(of: body) { key in
             JobIdentity.withName(key: key, id: id, isDead: body.jobForm == .dead, use)
@@ -68,8 +69,8 @@ public struct JobReader: Sendable {
     public func subject(of body: MessageBody) -> [UInt8]? {
         switch body.jobForm {
         case nil: body.subject.map { Array($0) } ?? ownSubject
-        case .delayed, .dead: NATSHeaders.bytes(of: .jobSubject, in: body.headers)
-        case .schedule, .result, .tasks: nil
+        case .delayed, .dead, .blocked: NATSHeaders.bytes(of: .jobSubject, in: body.headers)
+        case .schedule, .result, .tasks, .outcome, .history, .run: nil
         }
     }
 
@@ -99,7 +100,7 @@ public struct JobReader: Sendable {
     /// Lends the key of a job to `use`, unless the message is a schedule or has no valid key.
     private func withKey(of body: MessageBody, _ use: (UnsafeRawBufferPointer) -> Void) {
         if let subject = body.subject, let form = JobForm(subject: subject) {
-            guard form != .schedule, form != .tasks else { return }
+            guard form.isJob || form == .result else { return }
             return use(UnsafeRawBufferPointer(rebasing: form.name(in: subject)))
         }
         ownSubject.withUnsafeBytes { own in

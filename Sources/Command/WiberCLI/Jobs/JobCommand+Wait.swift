@@ -130,7 +130,7 @@ extension JobCommand {
                 (2, "\(start) is dead, and moves to queue \(job.movingTo).\(error)")
             case .dead: (2, "\(start) is dead.\(error)")
             case .canceled: (3, "\(start) was canceled.")
-            case .delayed, .waiting, .running, .retrying, .canceling:
+            case .blocked, .delayed, .waiting, .running, .retrying, .canceling:
                 (
                     4,
                     "\(start) has not ended in time, and is still \(job.state.rawValue).\(pause)\(error)"

@@ -8,6 +8,8 @@ public struct JobQuery: Equatable, Sendable {
     public var limit: UInt64 = 100
     /// Whether each job gets its ``JobStatus/task``, which needs the permission for `JOB.GET`.
     public var wantsTasks = false
+    /// The workflows to list instead of jobs, which makes the response a ``WorkflowPage``.
+    public var workflows: WorkflowFilter?
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -17,6 +19,7 @@ public struct JobQuery: Equatable, Sendable {
             Field("from", \.from, .unsigned),
             Field("limit", \.limit, .unsigned),
             Field(FrameworkTask.requestField, \.wantsTasks, .flag),
+            Field("workflows", \.workflows, .optional(WorkflowFilter.kind)),
         ]
     )
 
@@ -30,6 +33,8 @@ public struct JobPage: Equatable, Sendable {
     public var jobs: [JobStatus] = []
     /// The position of the next page; 0 if this is the last one.
     public var next: UInt64 = 0
+    /// Among the results of a workflow, the number of its jobs that no page has, in any step.
+    public var missing: UInt64 = 0
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -38,6 +43,7 @@ public struct JobPage: Equatable, Sendable {
         [
             Field("jobs", \.jobs, .list(.object(JobStatus.table)), .always),
             Field("next", \.next, .unsigned),
+            Field("missing", \.missing, .unsigned),
         ]
     )
 

@@ -4,6 +4,15 @@ public import WiberBase
 ///
 /// A cancel or a retry that has no ID changes many jobs, and needs ``state`` or ``isForAll``. Its
 /// response is a ``JobChanges``.
+///
+/// A request with a ``workflow`` and without an ID is about that workflow. It has the subject of a
+/// request about jobs, and so needs no permission of its own (docs/reference/workflows.md).
+///
+///     subject     further field  response
+///     JOB.INFO    wait, from     WorkflowStatus
+///     JOB.INFO    results        JobPage
+///     JOB.RETRY                  JobChanges
+///     JOB.CANCEL  skip           JobChanges
 public struct JobRequest: Equatable, Sendable {
     /// The longest ``wait``, in nanoseconds.
     public static let waitMax: UInt64 = 120_000_000_000
@@ -26,6 +35,16 @@ public struct JobRequest: Equatable, Sendable {
     public var from: UInt64 = 0
     /// The ``JobChanges/before`` of the previous page, or 0.
     public var before: UInt64 = 0
+    /// The name of the workflow that is meant.
+    public var workflow: String = ""
+    /// For `JOB.INFO`, whether the response lists the finished jobs of the workflow.
+    public var wantsResults: Bool = false
+    /// The only step whose results are listed; 0 for all steps.
+    public var step: UInt64 = 0
+    /// The maximum number of results, from 1 to 256; 0 for 100.
+    public var limit: UInt64 = 0
+    /// For `JOB.CANCEL`, whether the workflow goes on without the job, or without its failed jobs.
+    public var skips: Bool = false
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -40,11 +59,19 @@ public struct JobRequest: Equatable, Sendable {
             Field("all", \.isForAll, .flag),
             Field("from", \.from, .unsigned),
             Field("before", \.before, .unsigned),
+            Field("workflow", \.workflow, .text),
+            Field("results", \.wantsResults, .flag),
+            Field("step", \.step, .unsigned),
+            Field("limit", \.limit, .unsigned),
+            Field("skip", \.skips, .flag),
         ]
     )
 
     /// Creates a value with the defaults.
     public init() {}
+
+    /// Whether the request is about a whole workflow.
+    public var isForWorkflow: Bool { !workflow.isEmpty && id.isEmpty }
 
     /// Whether the request selects jobs by their state or their key.
     public var isForMany: Bool { state != nil || isForAll }

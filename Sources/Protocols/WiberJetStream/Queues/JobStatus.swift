@@ -3,6 +3,8 @@ import WiberJSON
 
 /// The stage of a job's life.
 public enum JobState: String, CaseIterable, Sendable {
+    /// The job waits for the lower steps of its workflow, or for the running job that it replaces.
+    case blocked
     /// The job is not due yet.
     case delayed
     /// The job waits for a worker.
@@ -37,7 +39,7 @@ public struct JobStatus: Equatable, Sendable {
     public var key = ""
     /// The stage of the job's life.
     public var state = JobState.unknown
-    /// The subject to which the job was published; empty once the job is deleted.
+    /// The subject to which the job was published; empty once the queue has no record of the job.
     public var subject = ""
     /// The attempts that have started; `nil` if the queue no longer knows.
     public var attempts: UInt64?
@@ -75,6 +77,18 @@ public struct JobStatus: Equatable, Sendable {
     public var sourceError = ""
     /// The task in the payload, if the request has asked for it.
     public var task: FrameworkTask?
+    /// The name of the job's workflow; empty if it has none.
+    public var workflow: String = ""
+    /// The job's step in that workflow.
+    public var step: UInt64 = 0
+    /// Whether the job also runs if a lower step is stuck or canceled.
+    public var runsAlways: Bool = false
+    /// Whether a job counts as done only because an operator has skipped it.
+    public var isSkipped: Bool = false
+    /// The reason why the job is blocked; empty in any other state.
+    public var blockedBy: String = ""
+    /// The duration of a finished job's last attempt in nanoseconds; 0 if it is unknown.
+    public var runTime: UInt64 = 0
     /// After an erasure, the copies that may remain; empty if there can be none.
     public var warning = ""
 
@@ -117,6 +131,12 @@ public struct JobStatus: Equatable, Sendable {
             Field("source", \.source, .text),
             Field("source_error", \.sourceError, .text),
             Field("task", \.task, .optional(.object(FrameworkTask.table))),
+            Field("workflow", \.workflow, .text),
+            Field("step", \.step, .unsigned),
+            Field("always", \.runsAlways, .flag),
+            Field("skipped", \.isSkipped, .flag),
+            Field("blocked_by", \.blockedBy, .text),
+            Field("run_time", \.runTime, .duration),
             Field("warning", \.warning, .text),
         ]
     )

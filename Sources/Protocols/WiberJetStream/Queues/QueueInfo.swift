@@ -2,6 +2,8 @@ public import WiberBase
 
 /// The number of jobs in each state, for a queue or for one of its keys.
 public struct JobCounts: Equatable, Sendable {
+    /// The jobs that wait for other jobs.
+    public var blocked: UInt64 = 0
     /// The jobs that are not due yet, without schedules.
     public var delayed: UInt64 = 0
     /// The jobs that wait for a worker.
@@ -18,6 +20,7 @@ public struct JobCounts: Equatable, Sendable {
         JobCounts(),
         named: "JobCountsDocument",
         [
+            Field("blocked", \.blocked, .unsigned),
             Field("delayed", \.delayed, .unsigned, .always),
             Field("waiting", \.waiting, .unsigned, .always),
             Field("running", \.running, .unsigned, .always),
@@ -66,6 +69,8 @@ public struct QueueInfo: Equatable, Sendable {
     public var moving: UInt64 = 0
     /// The reason why those jobs cannot move; empty if none is known.
     public var moveProblem = ""
+    /// The number of workflows that have a dead or a missing job; 0 in the response for one key.
+    public var stuckWorkflows: UInt64 = 0
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -88,6 +93,7 @@ public struct QueueInfo: Equatable, Sendable {
             Field("blocked_since", \.blockedSince, .optional(.time)),
             Field("moving", \.moving, .unsigned),
             Field("move_problem", \.moveProblem, .text),
+            Field("stuck_workflows", \.stuckWorkflows, .unsigned),
         ]
     )
 

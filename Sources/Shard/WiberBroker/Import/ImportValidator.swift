@@ -1,5 +1,6 @@
 import WiberBackup
 package import WiberBase
+import WiberCluster
 import WiberConsumer
 import WiberJetStream
 import WiberMeta
@@ -52,12 +53,14 @@ package final class ImportValidator {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let meta: MetaStore
     private let quotas: ImportQuotas
     /// The last topic about whose Lamport values the log has a warning.
     private var renumberedGroup: GroupID?
 
     init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog) {
         shard = lower.shard
+        meta = lower.cluster.meta
         groups = lower.replicas.groups
         quotas = ImportQuotas(lower, consumerLog)
     }
@@ -119,6 +122,7 @@ package final class ImportValidator {
             try checkNumber(messages[index].sequence.rawValue, "sequence")
             try checkNumber(messages[index].time.rawValue, "timestamp")
             try Self.checkBody(of: &messages[index], jobs)
+            if jobs != nil, meta.level < .release05 { try Self.checkLevel(of: messages[index]) }
         }
         shard.work.charge(steps: 2 * messages.count)
         // A standby stores as much of a part as fits, and asks for each chunk.
@@ -191,6 +195,20 @@ package final class ImportValidator {
             return "its subject is empty or too long, or has a space or a line break"
         }
         return body.headers?.count ?? 0 > headersMax ? "its headers are too long" : nil
+    }
+
+    /// Refuses a message of a queue that a node of version 0.4 would give to a worker too early.
+    private static func checkLevel(of message: ImportedMessage) throws(ImportRefusal) {
+        let isLater: Bool = message.body.withUnsafeBytes { bytes in
+            guard let body = try? MessageBody.decode(bytes) else { return false }
+            return body.jobForm == .blocked || body.jobForm?.isRecord == true
+                || WorkflowPlace.isStated(in: body)
+        }
+        guard isLater else { return }
+        throw ImportRefusal(
+            "The queue has workflows or a history, which need version 0.5 on all nodes. Finish the"
+                + " upgrade first."
+        )
     }
 
     /// Checks a body, and turns a status into an ordinary header of the same size.
@@ -333,8 +351,10 @@ extension JobReader {
         guard let stored = body.subject, JobForm.isReserved(stored) else { return nil }
         guard let form = body.jobForm else { return "its subject is reserved" }
         guard form != .schedule, form != .tasks else { return nil }
-        guard form != .result else {
-            let isResult = JobResult(body) != nil && identity(of: body) == nil
+        guard form.isJob else {
+            let isResult =
+                (JobResult(body) != nil || JobRecord(body) != nil && body.id == nil)
+                && identity(of: body) == nil
             return isResult && body.timeToLive == nil ? nil : "it is not the result of a job"
         }
         let isOfKey = subject(of: body)?.withUnsafeBytes { own in

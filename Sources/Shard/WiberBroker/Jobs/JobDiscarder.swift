@@ -26,6 +26,7 @@ package final class JobDiscarder {
     private let consumerLog: ConsumerLog
     private let recent: RecentMessages
     private let retention: Retention
+    private let dependencies: JobDependencies
     private var givenWayCount: UInt64 = 0
     private var pauseEnd = Instant.zero
     /// The same for the deletions by `dead_max_age`.
@@ -37,6 +38,7 @@ package final class JobDiscarder {
         topics = lower.topics
         consumerLog = admission.consumerLog
         recent = admission.rewriter.recent
+        dependencies = admission.rewriter.dependencies
         self.retention = retention
     }
 
@@ -87,6 +89,11 @@ package final class JobDiscarder {
     /// Queues the removal of a job that has been read.
     func remove(_ sequence: Sequence, length: Int, givesWay: Bool, _ slot: GroupSlot) {
         shard.work.charge(bytes: 512 + length)
+        // The job of a workflow needs a record, which cancels the later steps.
+        guard !groups.withTopic(slot, { $0.forms.workflowJobs.contains(sequence) }) else {
+            dependencies.begin(slot)?.discarded.insert(sequence)
+            return groups.markDirty(slot)
+        }
         recent.forget(sequence, slot)
         topics[slot].removeAtOnce(sequence, length: UInt32(clamping: length))
         guard givesWay else { return traceAged(slot) }

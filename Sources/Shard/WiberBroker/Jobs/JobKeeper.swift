@@ -12,6 +12,9 @@ package struct JobKeeper {
     package let courier: JobCourier
     package let moveTasks: MoveTaskStore
     package let taskRunner: MoveTaskRunner
+    package let dependencies: JobDependencies
+    package let workflows: WorkflowRunner
+    private let workflowExpiry: WorkflowExpiry
     let forwarder: DeadJobForwarder
     let repair: JobRepair
     let expiry: DeadJobExpiry
@@ -42,11 +45,15 @@ package struct JobKeeper {
         courier = JobCourier(lower, admission, retention, publisher, mover, moveTasks, departures)
         taskRunner = MoveTaskRunner(lower, admission, mover, moveTasks, courier)
         forwarder = DeadJobForwarder(lower, admission, mover)
+        dependencies = admission.rewriter.dependencies
+        workflows = WorkflowRunner(lower, admission, mover, store, outcomes)
+        workflowExpiry = WorkflowExpiry(lower, admission, outcomes, retention)
     }
 
     /// The components with state for each topic.
     var components: [any TopicComponent] {
         [repair, expiry, resultExpiry, moveTasks, courier, taskRunner, forwarder, departures]
+            + [dependencies, workflows, workflowExpiry]
     }
 
     var metrics: [Metric] { courier.metrics + departures.metrics + [discarder.metric] }
@@ -54,7 +61,11 @@ package struct JobKeeper {
     /// Continues the work that a queue's leader does without a request.
     func advance(_ slot: GroupSlot) {
         repair.advance(slot)
-        guard isQueue(slot) else { return }
+        guard isQueue(slot) else { return dependencies.reset(slot) }
+        if dependencies.isInUse(slot) {
+            workflows.advance(slot)
+            workflowExpiry.advance(slot)
+        }
         forwarder.advance(slot)
         courier.advance(slot)
         taskRunner.advance(slot)

@@ -131,6 +131,39 @@ package final class JobMover {
     /// - Precondition: A death has no ``obstacle(to:_:)``, and the ``JobCourier`` allows the
     ///   recall of a departing job.
     package func move(_ sequence: Sequence, to target: Target, _ slot: GroupSlot) -> Outcome {
+        move(sequence, to: target, after: nil, slot)
+    }
+
+    /// Makes a blocked job ready, or starts its delay.
+    ///
+    /// A job that runs always gets the state of the `lower` steps.
+    func unblock(_ sequence: Sequence, after lower: LowerSteps?, _ slot: GroupSlot) -> Outcome {
+        guard isLive(sequence, slot) else { return .gone }
+        guard let found = recent.message(sequence, slot) else { return .later }
+        let now: Timestamp = shard.clock.estimate
+        let delay: UInt64 = groups.withSettings(slot) { $0.stream.queue?.delay ?? 0 }
+        let due: Timestamp =
+            found.body.withBody { NATSHeaders.text(of: .delay, in: $0.headers) }
+            .flatMap { DelayRules.due(after: $0, now: now) } ?? Timestamp(now.rawValue &+ delay)
+        return move(sequence, to: due > now ? .delayed(until: due) : .ready, after: lower, slot)
+    }
+
+    /// Adds a record to the open chunk, or returns `false` if the log takes no messages now.
+    func store(
+        _ record: JobRecord,
+        replacing old: PublishConditions.Replaced?,
+        _ slot: GroupSlot
+    ) -> Bool {
+        shard.work.charge(steps: 32)
+        return mayWrite(slot) && record.withBody { append($0, replacing: old, slot) } != nil
+    }
+
+    private func move(
+        _ sequence: Sequence,
+        to target: Target,
+        after lower: LowerSteps?,
+        _ slot: GroupSlot
+    ) -> Outcome {
         if case .dead = target { markFirstDeath(slot) }
         guard isLive(sequence, slot) else { return .gone }
         guard mayMove(sequence, slot), let found = recent.message(sequence, slot) else {
@@ -159,11 +192,14 @@ package final class JobMover {
             )
             var rewrite = rewrite(body, subject: subject, key: key, expiresFrom: start, to: target)
             if case .dead(let letter) = target, let receipt = letter.receipt {
-                rewrite.add(.deadReceipt, receipt.value(sequence: sequence, time: found.time))
+                let value: [UInt8] = receipt.value(sequence: sequence, time: found.time)
+                rewrite.add([(.deadReceipt, value)], to: body)
             }
-            if let departure = departure(to: target, slot) {
-                rewrite.add(.deadDestination, departure.value)
+            // A workflow waits for its dead job, which must therefore stay.
+            if let departure = departure(to: target, slot), !WorkflowPlace.isStated(in: body) {
+                rewrite.add([(.deadDestination, departure.value)], to: body)
             }
+            if let lower { rewrite.add([(.lowerSteps, Array(lower.rawValue.utf8))], to: body) }
             rewrite.replaced = PublishConditions.Replaced(sequence, length: old.length)
             let origin = body.jobOrigin ?? sequence
             let created = body.jobCreated ?? found.time
@@ -267,6 +303,7 @@ package final class JobMover {
             dropped += [.redriveCount, .expires, .expiresFrom]
             fields.append((.redriveCount, Array("\(UInt64(count ?? 0) + 1)".utf8)))
         }
+        if old.jobForm == .blocked { dropped.append(.delay) }
         if let start { fields.append((.expiresFrom, Array(start.rfc3339.utf8))) }
         switch target {
         case .ready:
@@ -316,23 +353,30 @@ package final class JobMover {
         created: Timestamp,
         _ slot: GroupSlot
     ) -> Sequence? {
-        var conditions = PublishConditions()
-        conditions.isExempt = true
-        conditions.replaced = rewrite.replaced
-        if Mutant.moveInTwoEntries.isOn { conditions.replaced = nil }
-        let time = clocks.messageTime(slot)
-        let result = MessageBody.withMoveID(origin: origin, created: created) { moveID in
+        var replaced: PublishConditions.Replaced? = rewrite.replaced
+        if Mutant.moveInTwoEntries.isOn { replaced = nil }
+        return MessageBody.withMoveID(origin: origin, created: created) { moveID in
             var new = old
             new.id = nil  // Only the first form is in the deduplication window.
             new.internalID = moveID
             new.timer = rewrite.timer
-            return rewrite.apply(to: new) { body in
-                if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: time) }) {
-                    admission.commits.finishChunk(slot)
-                }
-                return admission.append(body, conditions, at: time, slot)
-            }
+            return rewrite.apply(to: new) { append($0, replacing: replaced, slot) }
         }
+    }
+
+    private func append(
+        _ body: MessageBody,
+        replacing old: PublishConditions.Replaced?,
+        _ slot: GroupSlot
+    ) -> Sequence? {
+        var conditions = PublishConditions()
+        conditions.isExempt = true
+        conditions.replaced = old
+        let time = clocks.messageTime(slot)
+        if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: time) }) {
+            admission.commits.finishChunk(slot)
+        }
+        let result: Admission? = admission.append(body, conditions, at: time, slot)
         guard case .accepted(let sequence, _) = result else {
             groups.retryLater(slot)
             return nil
@@ -348,14 +392,6 @@ extension JobMover.Target {
         switch self {
         case .ready, .delayed: false
         case .dead, .forwarded, .staying, .taken: true
-        }
-    }
-}
-
-extension Rewrite {
-    fileprivate mutating func add(_ name: Header, _ value: [UInt8]) {
-        headers = headers?.withUnsafeBytes {
-            NATSHeaders.rewritten($0, dropping: { _ in false }, adding: [(name, value)])
         }
     }
 }

@@ -206,7 +206,7 @@ package final class JobOutcomes {
     }
 
     /// An idle topic frees its IDs late, so the clock counts too.
-    private func windowStart(_ slot: GroupSlot) -> Timestamp {
+    func windowStart(_ slot: GroupSlot) -> Timestamp {
         let now: Timestamp = shard.clock.estimate
         return groups.withTopic(slot) { max($0.ids.windowStart(now), $0.ids.expiredBefore) }
     }

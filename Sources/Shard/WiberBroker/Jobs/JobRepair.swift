@@ -17,6 +17,8 @@ final class JobRepair: TopicComponent {
         var scans: [SubjectScan]
         /// The job's first sequence; `nil` for a schedule or a list of tasks, which replaces all earlier ones.
         let origin: Sequence?
+        /// The job with the same ID that had to end before this one could start.
+        var predecessor: Sequence?
         var found: [(sequence: Sequence, length: UInt32)] = []
     }
 
@@ -128,9 +130,15 @@ final class JobRepair: TopicComponent {
         if body.jobForm == .schedule || body.jobForm == .tasks, let subject = body.subject {
             return Search(scans: [SubjectScan(literal: Array(subject))], origin: nil)
         }
-        guard let origin = body.jobOrigin, let job = reader.identity(of: body) else { return nil }
-        let names = [job.indexName, job.deadIndexName]
-        return Search(scans: names.map { SubjectScan(literal: $0) }, origin: origin)
+        // The record of a workflow's job is its last form, because later steps may have started.
+        let recorded: JobIdentity? = JobRecord.job(of: body)
+        guard let origin = body.jobOrigin, let job = reader.identity(of: body) ?? recorded else {
+            return nil
+        }
+        let names = [job.indexName, job.deadIndexName] + (recorded == nil ? [] : [job.resultName])
+        var search = Search(scans: names.map { SubjectScan(literal: $0) }, origin: origin)
+        if body.jobForm != .blocked { search.predecessor = body.jobPredecessor }
+        return search
     }
 
     private func find(_ search: inout Search, before end: Sequence, _ slot: GroupSlot) -> Bool {
@@ -140,7 +148,7 @@ final class JobRepair: TopicComponent {
                 return false
             }
             var found = search.found
-            let range = min(search.origin ?? .zero, end)..<end
+            let range = min(search.predecessor ?? end, search.origin ?? .zero, end)..<end
             let steps = groups.withTopic(slot) { topic in
                 scan.advance(in: topic, range) { $0.forEachRow { found.append(($0, $1)) } }
             }
@@ -158,7 +166,8 @@ final class JobRepair: TopicComponent {
 
     private func remove(_ search: inout Search, _ slot: GroupSlot) -> Bool {
         while let (sequence, length) = search.found.last {
-            var isReplaced = search.origin == nil || search.origin == sequence
+            var isReplaced =
+                search.origin == nil || search.origin == sequence || search.predecessor == sequence
             // Another job can have the same ID, if one of the two was finished or dead.
             if !isReplaced, groups.withTopic(slot, { $0.isLive(sequence) }) {
                 guard let old = admission.rewriter.recent.message(sequence, slot) else {

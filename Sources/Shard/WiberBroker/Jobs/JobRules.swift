@@ -11,6 +11,7 @@ struct JobRules {
     private static let blankUUID = JobUUID(high: 0, low: 0).text
     /// The headers that the server writes, and that it and the workers trust.
     private static let trusted = Header.all(with: .refusedInJob).filter { $0.writer == .server }
+    private static let batchHeaders: [Header] = [.batchID, .batchSequence, .batchCommit]
 
     let reader: JobReader
     let group: Group
@@ -25,8 +26,8 @@ struct JobRules {
         }
         guard !reader.queue.usesUUIDs || publish.uniqueID == nil else {
             throw Self.refusal(
-                "queue \(name) gives each job a UUID, so \(Header.uniqueID) cannot name it. Use"
-                    + " \(Header.id), or a queue with `ids: publisher`"
+                "queue \(name) gives each job a UUID, so \(publish.uniqueHeader) cannot name it."
+                    + " Use \(Header.id), or a queue with `ids: publisher`"
             )
         }
         guard !reader.queue.isFIFO || !publish.options.has(.delay) || body.hops > 0 else {
@@ -38,15 +39,47 @@ struct JobRules {
         let ownSubject = reader.ownSubject
         if let problem = ownSubject.withUnsafeBytes({ problem(ofSubject: body.subject ?? $0) })
             ?? body.id.flatMap({ problem(ofID: $0, in: .id) })
-            ?? publish.uniqueID.flatMap({ problem(ofID: $0, in: .uniqueID) })
+            ?? publish.uniqueID.flatMap({ problem(ofID: $0, in: publish.uniqueHeader) })
             ?? Self.problem(ofHeadersIn: publish)
         {
             throw Self.refusal(problem)
         }
     }
 
+    /// Returns the time at which a valid publish is due, or `nil` if it has no delay.
+    @inline(__always)
+    func due(of publish: PublishRun.Publish, now: Timestamp) throws(PublishRefusal) -> Timestamp? {
+        // The header of a republished message has had its effect.
+        if publish.options.has(.delay), publish.body.hops == 0 {
+            return try DelayRules.due(publish.body, now: now)
+        }
+        return reader.queue.delay > 0 ? Timestamp(now.rawValue &+ reader.queue.delay) : nil
+    }
+
+    /// Returns the changes to a valid publish that waits for no other job.
+    @inline(__always)
+    func schedule(_ publish: PublishRun.Publish, now: Timestamp) throws(PublishRefusal) -> Rewrite {
+        guard let due = try due(of: publish, now: now) else { return Rewrite() }
+        return delay(publish.body, until: due, now: now)
+    }
+
+    /// Returns the changes that store a valid publish as a blocked job, with some other headers.
+    func block(_ body: MessageBody, adding fields: [(name: Header, value: [UInt8])]) -> Rewrite {
+        let subject: [UInt8] = body.subject.map { Array($0) } ?? reader.ownSubject
+        var rewrite = Rewrite()
+        rewrite.subject = subject.withUnsafeBytes {
+            JobForm.blocked.subject(reader.key(in: $0).map { Array($0) } ?? [])
+        }
+        rewrite.headers = NATSHeaders.rewritten(
+            body.headers,
+            dropping: { line in fields.contains { line.isHeader($0.name) } },
+            adding: fields + [(.jobSubject, subject)]
+        )
+        return rewrite
+    }
+
     /// Returns the changes to a valid publish that store it as a delayed job, unless it is due.
-    func delay(_ body: MessageBody, until due: Timestamp, now: Timestamp) -> Rewrite {
+    private func delay(_ body: MessageBody, until due: Timestamp, now: Timestamp) -> Rewrite {
         var fields: [(name: Header, value: [UInt8])] = [(.due, Array(due.rfc3339.utf8))]
         var rewrite = Rewrite()
         if due > now {
@@ -68,7 +101,8 @@ struct JobRules {
 
     /// Adds the header with the ID of a new job, which will have `sequence`.
     ///
-    /// The job loses `Wiber-Unique-Id`, so that a worker cannot copy it into a follow-up job.
+    /// The job loses the headers of a unique ID and of a batch, so that a worker cannot copy them
+    /// into a follow-up job.
     /// A UUID stays blank until ``withUUID(_:in:_:)``.
     func addID(
         of publish: PublishRun.Publish,
@@ -77,12 +111,14 @@ struct JobRules {
     ) {
         let body = publish.body
         let mayBeUnique = publish.options.hasWiberHeader
+        let isOfBatch: Bool = publish.options.has(.batch)
         // A delay has already replaced the server's headers of a republished message.
         let hasForeignHeaders = body.hops > 0 && rewrite.timer == nil
         func stamped(with id: UnsafeRawBufferPointer) -> [UInt8] {
             func stamped(_ headers: UnsafeRawBufferPointer?) -> [UInt8] {
                 JobIdentity.headers(headers, id: id) {
-                    mayBeUnique && $0.isHeader(.uniqueID)
+                    mayBeUnique && ($0.isHeader(.uniqueID) || $0.isHeader(.replaceID))
+                        || isOfBatch && $0.isHeader(among: Self.batchHeaders)
                         || hasForeignHeaders && Self.serverHeader(in: $0) != nil
                 }
             }
@@ -149,6 +185,14 @@ struct JobRules {
         if !publish.options.isPlain, let header = publish.options.firstHeader(with: .refusedInJob) {
             return "a job queue does not accept the header \(header). Remove it"
         }
+        if publish.options.has(.replaceID) {
+            guard NATSHeaders.valueOrEmpty(of: .uniqueID, in: headers) == nil else {
+                return "it has both \(Header.uniqueID) and \(Header.replaceID). Remove one"
+            }
+            guard publish.body.hops == 0 else {
+                return "a republished message cannot replace a job"
+            }
+        }
         // A republished message loses the server's headers instead, because no client waits for it.
         guard publish.body.hops == 0 else { return nil }
         var start = 0
@@ -168,7 +212,7 @@ struct JobRules {
         return trusted.first { NATSHeaders.line(line, spells: $0) }
     }
 
-    private static func refusal(_ text: String) -> PublishRefusal {
+    static func refusal(_ text: String) -> PublishRefusal {
         PublishRefusal(.headerRefused, "Invalid job: \(text).")
     }
 }

@@ -15,7 +15,7 @@ package final class JobStore {
         case jobs
         /// The end of the job that was published at this time, or else the last end of its ID.
         case end(created: Timestamp)
-        /// The stored results.
+        /// The stored results and records.
         case results
     }
 
@@ -70,6 +70,7 @@ package final class JobStore {
     private let retention: Retention
     private let finishedJobs: FinishedJobs
     private let outcomes: JobOutcomes
+    private let dependencies: JobDependencies
     /// The lookups in progress, by token.
     private var lookups: [UInt64: Lookup] = [:]
 
@@ -87,6 +88,7 @@ package final class JobStore {
         clocks = lower.replicas.clocks
         self.admission = admission
         consumerLog = admission.consumerLog
+        dependencies = admission.rewriter.dependencies
         self.outcomes = outcomes
         self.retention = retention
         self.finishedJobs = finishedJobs
@@ -106,8 +108,8 @@ package final class JobStore {
                 admission.commits.finishChunk(slot)
                 continue
             }
-            let part = firstEntry(of: rest, slot)
-            guard log(part, slot) else { break }
+            let part = withoutUnrecordedCancels(firstEntry(of: rest, slot), slot)
+            guard !part.isEmpty, log(part, slot) else { break }
             rest.removeFirst(part.count)
             groups.markDirty(slot)
         }
@@ -129,7 +131,8 @@ package final class JobStore {
         var part = jobs.prefix(EndedJob.countMax)
         var (count, bytes) = (0, 0)
         for index in part.indices {
-            guard let length = part[index].result?.lengthMax else { continue }
+            var length: Int = part[index].keptLengthMax
+            guard length > 0 else { continue }
             // Only an entry for one job has space for a larger result.
             if index > part.startIndex, bytes + length > EndedJob.resultBytesMax {
                 return part[..<index]
@@ -141,42 +144,99 @@ package final class JobStore {
                 slot
             )
             if Mutant.resultNotLogged.isOn { part[index].result = nil }
-            if hasSpace {
-                count += 1
-                bytes += length
-            } else {
-                part[index].result = nil
+            if !hasSpace {
+                part[index].keepOnlyOutcome()
+                length = part[index].keptLengthMax
             }
+            if length > 0 { count += 1 }
+            bytes += length
             if bytes > EndedJob.resultBytesMax { return part[...index] }
         }
         return part
     }
 
+    /// Returns the first jobs up to one whose cancel a full disk would hide from the next leader.
+    ///
+    /// That job waits until the later steps of its workflow are canceled, which takes no space.
+    private func withoutUnrecordedCancels(
+        _ jobs: ArraySlice<EndedJob>,
+        _ slot: GroupSlot
+    ) -> ArraySlice<EndedJob> {
+        guard !takesRecords(slot), let first = jobs.firstIndex(where: { $0.place != nil }) else {
+            return jobs
+        }
+        guard let table = dependencies.table(slot) else { return jobs[..<first] }
+        var end: Int = jobs.endIndex
+        for index in jobs.indices where jobs[index].cancelsSteps {
+            guard let member = table[jobs[index].sequence] else { continue }
+            member.workflow.didCancel(step: member.step.number)
+            table.didChange(member.workflow)
+            if table.hasBlockedJobs(above: member.step.number, in: member.workflow) {
+                end = min(end, index)
+            }
+        }
+        if end < jobs.endIndex { groups.markDirty(slot) }
+        return jobs[..<end]
+    }
+
     /// Appends one entry, or returns `false` to wait for the clock or for space in memory.
-    private func log(_ jobs: ArraySlice<EndedJob>, _ slot: GroupSlot) -> Bool {
+    private func log(_ given: ArraySlice<EndedJob>, _ slot: GroupSlot) -> Bool {
+        var jobs: ArraySlice<EndedJob> = given
         let leavesRemnants = takesRemnants(slot)
-        let resultBytes = jobs.reduce(0) { $0 + ($1.result?.value.count ?? 0) }
+        let hasOutcomes: Bool = jobs.contains { $0.place != nil }
+        let leavesOutcomes: Bool = hasOutcomes && takesRecords(slot)
+        let keptBytes = jobs.reduce(0) { $0 + $1.keptLengthMax }
+        let hasTime: Bool = shard.clock.isReady(electedAt: groups[slot].electedAt)
         let isReady =
-            shard.clock.isReady(electedAt: groups[slot].electedAt)
-            && groups.withTopic(slot) { $0.ids.hasSpace }
-            && (resultBytes == 0 || !admission.subjects.awaitsWrite(slot))
-        guard isReady || !leavesRemnants else { return false }
+            hasTime && groups.withTopic(slot) { $0.ids.hasSpace }
+            && (keptBytes == 0 || !admission.subjects.awaitsWrite(slot))
+        guard isReady || !leavesRemnants, hasTime || !leavesOutcomes else { return false }
         shard.work.charge(steps: 8 * jobs.count)
-        shard.work.charge(bytes: 2 * resultBytes)
+        shard.work.charge(bytes: 2 * keptBytes)
         for job in jobs where job.outcome == .canceled {
             finishedJobs.willPerform(.remove(job.sequence), slot)
         }
-        if leavesRemnants {
+        if hasOutcomes { stampSizes(of: &jobs, slot) }
+        if !leavesRemnants {
+            let unrecorded: [EndedJob] = jobs.filter { $0.place == nil || !leavesOutcomes }
+            removeWithoutMessages(unrecorded[...], slot)
+            for index in jobs.indices { jobs[index].keepOnlyOutcome() }
+        }
+        if leavesRemnants || leavesOutcomes {
             // Log time falls behind in an idle topic, which would shorten the remnant's life.
             let isTrusted = !shard.clock.refusesPublishes(as: shard.selfID)
             let time = isTrusted ? clocks.messageTime(slot) : clocks.logTime(slot)
-            topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time) }
-        } else {
-            outcomes.keepInMemory(jobs, slot)
-            for job in jobs { topics[slot].remove(job.sequence, length: job.length) }
+            let records = topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time) }
+            if !records.isEmpty { dependencies.didStore(records, slot) }
         }
         retention.logRemovals(slot)
         return true
+    }
+
+    /// Gives each record the present size of its workflow, by which a later leader finds gaps.
+    private func stampSizes(of jobs: inout ArraySlice<EndedJob>, _ slot: GroupSlot) {
+        guard let table = dependencies.begin(slot)?.table else { return }
+        for index in jobs.indices {
+            guard var place = jobs[index].place, let size = table.workflow(of: place)?.size,
+                size > place.size
+            else { continue }
+            place.size = size
+            jobs[index].records[0].purpose = .workflow(place)
+        }
+    }
+
+    /// Queues the removal of jobs on a full disk, and keeps their ends in memory.
+    private func removeWithoutMessages(_ jobs: ArraySlice<EndedJob>, _ slot: GroupSlot) {
+        outcomes.keepInMemory(jobs, slot)
+        let time: Timestamp = shard.clock.estimate
+        for var job in jobs {
+            topics[slot].remove(job.sequence, length: job.length)
+            guard job.place != nil, let queue = dependencies.loaded(slot),
+                queue.table.removeWithoutRecord(job.sequence, at: time) != nil
+            else { continue }
+            job.keepOnlyOutcome()
+            queue.unwritten.append(job.complete(job.records[0], at: time))
+        }
     }
 
     /// Logs that the IDs of all messages up to a time find no duplicates any more.
@@ -197,7 +257,7 @@ package final class JobStore {
         shard.work.charge(steps: 2 * results.count)
         topics.update(slot) { topic in
             for sequence in results {
-                guard let length = topic.forms.results.length(of: sequence) else { continue }
+                guard let length = topic.forms.length(ofResult: sequence) else { continue }
                 topic.removeAtOnce(sequence, length: length)
             }
         }
@@ -208,6 +268,11 @@ package final class JobStore {
     /// Whether the log takes messages; jobs must also end while a disk is full, to free its space.
     private func takesRemnants(_ slot: GroupSlot) -> Bool {
         disk.fullDisk == nil && !groups.needsExhaustedReplica(slot)
+    }
+
+    /// Whether the log takes the records of workflows, which may use the reserve as moves do.
+    private func takesRecords(_ slot: GroupSlot) -> Bool {
+        disk.hasSpaceForMoves && !groups.needsExhaustedReplica(slot)
     }
 
     // MARK: Finding a job

@@ -128,11 +128,15 @@ package struct UnfinishedJobs {
 }
 
 extension PublishRun.Publish {
-    /// The value of `Wiber-Unique-Id`, which may be empty.
+    /// The value of `Wiber-Unique-Id` or `Wiber-Replace-Id`, which may be empty.
     var uniqueID: UnsafeRawBufferPointer? {
         guard options.hasWiberHeader, let headers = body.headers else { return nil }
-        return NATSHeaders.valueOrEmpty(of: .uniqueID, in: headers)
+        return NATSHeaders.valueOrEmpty(of: .replaceID, in: headers)
+            ?? NATSHeaders.valueOrEmpty(of: .uniqueID, in: headers)
     }
+
+    /// The header that has the ``uniqueID``.
+    var uniqueHeader: Header { options.has(.replaceID) ? .replaceID : .uniqueID }
 
     /// The ID that the publisher has chosen for the job, if any.
     var jobID: UnsafeRawBufferPointer? { body.isBatch ? nil : uniqueID ?? body.id }

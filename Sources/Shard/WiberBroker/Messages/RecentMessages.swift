@@ -73,9 +73,27 @@ final class RecentMessages {
     /// Starts to load the first of some messages, so that they share their disk reads.
     func prefetch(_ sequences: some Collection<Sequence>, _ slot: GroupSlot) {
         var bytes = 0
+        keepFromMemory(sequences, slot)
         for sequence in sequences
         where bytes < Self.loadBytes && groups.withTopic(slot, { $0.isLive(sequence) }) {
             bytes += message(sequence, slot)?.body.length ?? 0
+        }
+    }
+
+    /// Copies messages whose chunks are in memory, with one pass over each chunk.
+    private func keepFromMemory(_ sequences: some Collection<Sequence>, _ slot: GroupSlot) {
+        guard sequences.count > 1 else { return }
+        var rest: ArraySlice<Sequence> = sequences.filter { sequence in
+            newer[key(sequence, slot)] == nil && groups.withTopic(slot) { $0.isLive(sequence) }
+        }.sorted()[...]
+        var bytes: Int = 0
+        while bytes < Self.loadBytes, let first = rest.first,
+            case .chunk(let chunk) = groups.locate(of: first, slot, byteBudget: 1)
+        {
+            let end: Sequence = max(first.next, chunk.header.nextSequence)
+            let own: ArraySlice<Sequence> = rest.prefix { $0 < end }
+            bytes += keep(Array(own), from: chunk, key(first, slot))
+            rest.removeFirst(own.count)
         }
     }
 

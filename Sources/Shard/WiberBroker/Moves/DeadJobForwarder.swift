@@ -70,7 +70,8 @@ final class DeadJobForwarder: TopicComponent {
             return false
         }
         shard.work.charge(bytes: 512 + job.body.length)
-        guard job.body.withBody(DeathCause.isExpiry(of:)) else {
+        guard job.body.withBody({ DeathCause.isExpiry(of: $0) || WorkflowPlace.isStated(in: $0) })
+        else {
             return mover.move(sequence, to: .forwarded, slot) != .later
         }
         recent.forget(sequence, slot)

@@ -200,6 +200,13 @@ package final class MoveTaskRunner: TopicComponent {
             recent.prefetch(ahead, slot)
             return false
         }
+        guard !found.body.withBody(WorkflowPlace.isStated(in:)) else {
+            walk.problem =
+                "The jobs of workflows stay in their queue. Let workers finish them there."
+            walk.skippedCount += 1
+            recent.forget(sequence, slot)
+            return true
+        }
         var name = task.destination
         if name.isEmpty {
             let source = found.body.withBody { NATSHeaders.bytes(of: .movedSource, in: $0.headers) }

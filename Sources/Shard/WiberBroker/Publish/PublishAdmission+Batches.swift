@@ -12,6 +12,7 @@ extension PublishAdmission {
         let place: Range<Int>
         let conditions: PublishConditions
         let key: PublishRun.Key
+        let mayBeReplaced: Bool
     }
 
     func admit(
@@ -70,16 +71,35 @@ extension PublishAdmission {
         outcomes.recordDeferred(stored.last, value: stored.value)
     }
 
-    /// Checks all messages first, and then adds them to one chunk, where nothing can refuse them.
     private func admitAtomically(
         _ run: PublishRun,
         _ context: inout Context,
         _ outcomes: inout PublishOutcomes
     ) throws(PublishRefusal) {
+        if let jobs = context.rules.dedup.jobs {
+            return try admitJobs(run, jobs, &context, &outcomes)
+        }
+        guard let stored = try storeAtomically(run, &context, &outcomes) else { return }
+        outcomes.recordStored(
+            stored.last,
+            wantsStamp: run.publishes.contains { $0.options.hasWiberHeader },
+            value: "\(run.count)"
+        )
+    }
+
+    /// Checks all messages first, and then adds them to one chunk, where nothing can refuse them.
+    ///
+    /// - Returns: `nil` if it has recorded a failure instead.
+    func storeAtomically(
+        _ run: PublishRun,
+        _ context: inout Context,
+        _ outcomes: inout PublishOutcomes
+    ) throws(PublishRefusal) -> (last: Sequence, replacedCount: Int)? {
         var bytes: [UInt8] = []
         let resolved = try resolveAll(run, into: &bytes, &context)
         let (slot, now) = (context.slot, context.now)
-        try bytes.withUnsafeBufferPointer { buffer throws(PublishRefusal) in
+        return try bytes.withUnsafeBufferPointer {
+            buffer throws(PublishRefusal) -> (last: Sequence, replacedCount: Int)? in
             var batch = AtomicBatch()
             for message in resolved {
                 let encoded = UnsafeRawBufferPointer(
@@ -105,29 +125,37 @@ extension PublishAdmission {
             case nil:
                 let (count, allowance) = (resolved.count, context.allowance)
                 if hasSpace(forMessages: count, length: buffer.count, within: allowance, slot) {
-                    break
+                    return add(batch, resolved, &context)
                 }
-                return try record(.refused(.accountFull), wantsStamp: false, context, &outcomes)
-            case .duplicate:
-                return outcomes.recordConflict(PublishRefusal(.atomicDuplicate), last: .zero)
-            case let other?: return try record(other, wantsStamp: false, context, &outcomes)
+                try record(.refused(.accountFull), wantsStamp: false, context, &outcomes)
+            case .duplicate: outcomes.recordConflict(PublishRefusal(.atomicDuplicate), last: .zero)
+            case let other?: try record(other, wantsStamp: false, context, &outcomes)
             }
-            var last = Sequence.zero
-            for (message, key) in zip(batch.messages, resolved.map(\.key)) {
-                var conditions = PublishConditions()
-                conditions.isExempt = true
-                conditions.rollup = message.conditions.rollup
-                conditions.replaced = message.conditions.replaced
-                if Mutant.batchInTwoChunks.isOn, last > .zero { commits.finishChunk(slot) }
-                let admission = add(publish: message.body, conditions, key, &context)
-                if case .accepted(let sequence, _) = admission { last = sequence }
-            }
-            outcomes.recordStored(
-                last,
-                wantsStamp: run.publishes.contains { $0.options.hasWiberHeader },
-                value: "\(resolved.count)"
-            )
+            return nil
         }
+    }
+
+    private func add(
+        _ batch: AtomicBatch,
+        _ resolved: [Resolved],
+        _ context: inout Context
+    ) -> (last: Sequence, replacedCount: Int) {
+        var (last, replacedCount): (Sequence, Int) = (.zero, 0)
+        for (message, facts) in zip(batch.messages, resolved) {
+            var conditions = PublishConditions()
+            conditions.isExempt = true
+            conditions.rollup = message.conditions.rollup
+            conditions.replaced = message.conditions.replaced
+            if conditions.replaced != nil { replacedCount += 1 }
+            if Mutant.batchInTwoChunks.isOn, last > .zero { commits.finishChunk(context.slot) }
+            let admission = add(publish: message.body, conditions, facts.key, &context)
+            guard case .accepted(let sequence, let time) = admission else { continue }
+            last = sequence
+            if facts.mayBeReplaced {
+                rewriter.recent.remember(message.body, sequence, at: time, context.slot)
+            }
+        }
+        return (last, replacedCount)
     }
 
     /// Encodes the messages as they will be stored.
@@ -156,8 +184,14 @@ extension PublishAdmission {
                 try checkOrder(conditions, subject, after: resolved.count, context.slot)
                 body.encode(into: &bytes)
                 resolved.append(
-                    Resolved(place: start..<bytes.count, conditions: conditions, key: key)
+                    Resolved(
+                        place: start..<bytes.count,
+                        conditions: conditions,
+                        key: key,
+                        mayBeReplaced: rewrite.mayBeReplaced
+                    )
                 )
+                guard context.rules.dedup.jobs == nil else { return }  // Jobs have no conditions.
                 // Only a counter needs more than the fact that the subject has a message.
                 if rewrite.value.isEmpty {
                     body = MessageBody(payload: .init(start: nil, count: 0))

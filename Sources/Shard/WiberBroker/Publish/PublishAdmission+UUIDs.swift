@@ -71,8 +71,14 @@ extension PublishAdmission {
 
     /// Returns the UUID of the job that a publish has stored or repeats, if its queue gives those.
     @inline(__always)
-    func uuid(after admission: Admission?, _ key: PublishRun.Key, _ context: Context) -> JobUUID? {
+    func uuid(
+        after admission: Admission?,
+        _ key: PublishRun.Key,
+        originalTime: Timestamp?,
+        _ context: Context
+    ) -> JobUUID? {
         guard let source = context.rules.uuids else { return nil }
+        if let originalTime { return JobUUID(created: originalTime, in: source) }
         if case .accepted(_, let time) = admission { return JobUUID(created: time, in: source) }
         guard case .duplicate = admission, let digest = key.digest,
             case .known(let earlier) = key.older,

@@ -16,12 +16,12 @@ import WiberTransport
 /// The checks cover headers, conditions, duplicates and quotas. Replies that depend on the log wait
 /// in the ``CommitQueue``.
 final class PublishAdmission: TopicComponent {
-    private let shard: ShardContext
+    let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
     let groups: GroupTable
     let topics: TopicWriter
-    private let clocks: TopicClocks
+    let clocks: TopicClocks
     private let ids: IDStore
     private let throttle: CatchUpThrottle
     let meta: MetaStore
@@ -352,15 +352,18 @@ final class PublishAdmission: TopicComponent {
         // Strict clients reject the clocks, so a job's delay or priority does not ask for them.
         let wantsStamp =
             options.hasWiberHeader && (options.hasTimeHeader || context.rules.dedup.jobs == nil)
-        let job = uuid(after: admission, key, context)
+        let job = uuid(after: admission, key, originalTime: rewrite?.originalTime, context)
         defer { if let job { outcomes.nameLast(job) } }
-        guard case .accepted(let sequence, _) = admission else {
+        guard case .accepted(let sequence, let time) = admission else {
             if case .conflict = admission, conditions.isStale {
                 return outcomes.recordConflict(PublishRefusal(.notWaiting), last: .zero)
             }
             return try record(admission, wantsStamp: wantsStamp, context, &outcomes)
         }
         if let old = rewrite?.superseded, old > .zero { rewriter.recent.forget(old, context.slot) }
+        if rewrite?.mayBeReplaced == true {
+            rewriter.recent.remember(body, sequence, at: time, context.slot)
+        }
         outcomes.recordStored(sequence, wantsStamp: wantsStamp, value: rewrite?.value ?? "")
     }
 
@@ -425,7 +428,14 @@ final class PublishAdmission: TopicComponent {
         guard case .accepted(let sequence, let time) = admission else { return admission }
         context.newest = time
         if context.rules.rewrites || body.timer != nil {
-            rewriter.didStore(body, sequence, at: time, slot)
+            let new = Message(
+                sequence: sequence,
+                time: time,
+                lamport: 0,
+                length: length,
+                body: body
+            )
+            rewriter.didStore(new, replacing: conditions.replaced?.sequence, context)
         }
         if context.rules.keepsOnlyWanted,
             interest?.isWanted(sequence, subject: body.subject, slot) == false
@@ -437,23 +447,7 @@ final class PublishAdmission: TopicComponent {
         return admission
     }
 
-    /// Advances the logical clocks past a publisher's values, and returns the message's event time.
-    private func applyTimeHeaders(
-        _ options: PublishOptions,
-        _ headers: UnsafeRawBufferPointer?,
-        _ context: inout Context
-    ) throws(PublishRefusal) -> Timestamp? {
-        // This topic's own values are plausible even if they are in the future.
-        var limit = shard.clock.clientLimit
-        let topic = groups.withTopic(context.slot) {
-            LogicalTime(hlc: $0.newestTime, lamport: $0.tail.nextLamport)
-        }
-        limit.merge(topic)
-        let parsed = try TimeHeaders(options, in: headers, limit: limit)
-        shard.clock.merge(parsed.after)
-        context.now = clocks.messageTime(context.slot)
-        return parsed.eventTime
-    }
+    func countDuplicates(_ count: UInt64) { counters.duplicates += count }
 
     // MARK: - Lifecycle and metrics
 

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberCluster
+import WiberMeta
 import WiberPeerProtocol
 import WiberReplica
 import WiberShardContext
@@ -12,12 +13,15 @@ import WiberTopic
 /// message, which may have to be read from disk first.
 final class PublishRewriter {
     private let shard: ShardContext
-    private let groups: GroupTable
+    let groups: GroupTable
+    let meta: MetaStore
     private let reports: TopicReports
     private let consumerLog: ConsumerLog
     let mapper: SubjectMapper
     let recent: RecentMessages
     let unfinishedJobs: UnfinishedJobs
+    let dependencies: JobDependencies
+    let workflows: WorkflowAdmission
 
     /// The last message of each subject in the atomic batch that is being checked.
     var batch: [[UInt8]: OwnedBody] = [:]
@@ -30,6 +34,9 @@ final class PublishRewriter {
         mapper = SubjectMapper(groups)
         recent = RecentMessages(lower)
         unfinishedJobs = UnfinishedJobs(lower, consumerLog)
+        meta = lower.cluster.meta
+        dependencies = JobDependencies(lower, consumerLog)
+        workflows = WorkflowAdmission(lower, dependencies)
     }
 
     /// Starts to load the earlier message that a publish needs, and returns whether it is there.
@@ -37,6 +44,9 @@ final class PublishRewriter {
     /// A publish whose subject is not loaded counts as ready, because it waits for that subject.
     func loadEarlier(for publish: PublishRun.Publish, _ slot: GroupSlot) -> Bool {
         let (body, group) = (publish.body, groups[slot])
+        if groups.withSettings(slot, { $0.isJobQueue }) {
+            return loadDependencies(of: publish, slot)
+        }
         var needed: Sequence?
         if group.configuration.stream.isCounter {
             needed = try? newest(
@@ -66,16 +76,9 @@ final class PublishRewriter {
         let (slot, group) = (context.slot, context.group)
         let rules = context.rules.dedup.jobs.map { JobRules(reader: $0, group: group) }
         try rules?.check(publish)
-        var rewrite = try applyFeatures(publish, now: context.now, slot)
-        guard let rules else { return rewrite }
-        // The header of a republished message has had its effect.
-        if publish.options.has(.delay), publish.body.hops == 0 {
-            let due = try DelayRules.due(publish.body, now: context.now)
-            rewrite = rules.delay(publish.body, until: due, now: context.now)
-        } else if case let delay = rules.reader.queue.delay, delay > 0 {
-            let due = Timestamp(context.now.rawValue &+ delay)
-            rewrite = rules.delay(publish.body, until: due, now: context.now)
-        }
+        guard let rules else { return try applyFeatures(publish, now: context.now, slot) }
+        if publish.options.has(.counter) { _ = try applyFeatures(publish, now: context.now, slot) }
+        var rewrite: Rewrite = try place(publish, after: count, rules, context)
         if publish.options.hasWiberHeader {
             try PriorityHeader.checkJob(
                 publish.body,
@@ -94,8 +97,6 @@ final class PublishRewriter {
             at: Sequence(next.rawValue &+ UInt64(count)),
             to: &rewrite
         )
-        rewrite.holder = unfinishedJobs.holder(of: publish, rules.reader, slot)
-        if publish.body.hasID { rewrite.idsFreedThrough = unfinishedJobs.idsFreedThrough(slot) }
         return rewrite
     }
 
@@ -136,13 +137,21 @@ final class PublishRewriter {
         return try counter.add(copy: copy)
     }
 
-    /// Keeps a new message that later publishes may need before it is committed.
-    func didStore(_ body: MessageBody, _ sequence: Sequence, at time: Timestamp, _ slot: GroupSlot)
-    {
-        guard groups[slot].configuration.stream.isCounter || body.timer != nil,
+    /// Follows a new message, and keeps it if later publishes may need it before it is committed.
+    @inline(__always)
+    func didStore(
+        _ message: Message,
+        replacing old: Sequence?,
+        _ context: borrowing PublishAdmission.Context
+    ) {
+        let slot: GroupSlot = context.slot
+        guard context.rules.dedup.jobs == nil else {
+            return dependencies.didStore(message, replacing: old, slot)
+        }
+        guard groups[slot].configuration.stream.isCounter || message.body.timer != nil,
             !groups[slot].configuration.holdsDelayed
         else { return }
-        recent.remember(body, sequence, at: time, slot)
+        recent.remember(message.body, message.sequence, at: message.time, slot)
     }
 
     // MARK: Earlier messages

@@ -10,9 +10,15 @@ struct Rewrite {
     var replaced: PublishConditions.Replaced?
     /// Whether the message to replace is gone, so that only a retry of this one can succeed.
     var isStale = false
-    /// The new value of a counter; empty for any other message.
+    /// The ID with which a job names the first form of the one that it replaces.
+    var internalID: [UInt8]?
+    /// Whether the next publish may replace the job before it is committed.
+    var mayBeReplaced: Bool = false
+    /// The first timestamp of the workflow's job that the publish repeats.
+    var originalTime: Timestamp?
+    /// The new value of a counter, or ``JobTally/replacedValue``; empty for any other message.
     var value = ""
-    /// The message with the counter's old value.
+    /// The message with the counter's old value, or the replaced job.
     var superseded = Sequence.zero
     /// The state of the ID of a new job.
     var holder = UnfinishedJobs.Holder.free
@@ -32,6 +38,14 @@ struct Rewrite {
         }
     }
 
+    /// Appends fields to the changed headers, or else to those of `original`.
+    mutating func add(_ fields: [(name: Header, value: [UInt8])], to original: MessageBody) {
+        func extended(_ block: UnsafeRawBufferPointer?) -> [UInt8] {
+            NATSHeaders.rewritten(block, dropping: { _ in false }, adding: fields)
+        }
+        headers = headers?.withUnsafeBytes(extended) ?? extended(original.headers)
+    }
+
     /// Returns the options that apply when the changed message is stored.
     func options(of changed: MessageBody, given original: PublishOptions) -> PublishOptions {
         guard headers != nil else { return original }
@@ -44,8 +58,8 @@ struct Rewrite {
         to original: MessageBody,
         _ use: (MessageBody) throws(Failure) -> Value
     ) throws(Failure) -> Value {
-        let isJoined = subject != nil || payload != nil
-        let bytes = isJoined ? (subject ?? []) + (headers ?? []) + (payload ?? []) : headers ?? []
+        let isJoined = subject != nil || payload != nil || internalID != nil
+        let bytes: [UInt8] = isJoined ? joined : headers ?? []
         return try bytes.withUnsafeBufferPointer { buffer throws(Failure) in
             var (body, rest) = (original, UnsafeRawBufferPointer(buffer)[...])
             func take(_ part: [UInt8]) -> UnsafeRawBufferPointer {
@@ -55,8 +69,21 @@ struct Rewrite {
             if let subject { body.subject = take(subject) }
             if let headers { body.headers = take(headers) }
             if let payload { body.payload = take(payload) }
+            if let internalID { body.internalID = take(internalID) }
             return try use(body)
         }
+    }
+
+    private var joined: [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(
+            16 + (subject?.count ?? 0) + (headers?.count ?? 0) + (payload?.count ?? 0)
+        )
+        if let subject { bytes += subject }
+        if let headers { bytes += headers }
+        if let payload { bytes += payload }
+        if let internalID { bytes += internalID }
+        return bytes
     }
 }
 

@@ -151,7 +151,7 @@ final class ReclaimPolicy: TopicComponent {
 
     private func hasOpenDelayedJobs(_ slot: GroupSlot) -> Bool {
         let start = log.groups.openSequence(groups[slot].id) ?? .zero
-        return groups.withTopic(slot) { $0.forms.delayed.first(from: start) } != nil
+        return groups.withTopic(slot) { $0.forms.firstPending(from: start) } != nil
     }
 
     private func hasDeadQueue(_ slot: GroupSlot) -> Bool {
@@ -166,7 +166,8 @@ final class ReclaimPolicy: TopicComponent {
     /// Returns whether a queue must close its newest segment to keep moving jobs on a full disk.
     func needsSegmentForMoves(_ slot: GroupSlot) -> Bool {
         guard disk.lacksSpace,
-            hasDeadQueue(slot) || groups.withTopic(slot, { $0.forms.delayed.count }) > 0
+            hasDeadQueue(slot)
+                || groups.withTopic(slot, { $0.forms.firstPending(from: .zero) }) != nil
         else { return false }
         if wouldMixJobs(slot), disk.hasSpaceForMoves { return true }
         guard !hasOpenDelayedJobs(slot),

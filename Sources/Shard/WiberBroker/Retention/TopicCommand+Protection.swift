@@ -21,6 +21,20 @@ extension TopicCommand {
         }
     }
 
+    /// Returns why the command must not delete jobs of workflows as plain messages, if it would.
+    ///
+    /// They would leave no records, and so would not cancel their later steps.
+    func refusal(for workflows: WorkflowTable) -> String? {
+        guard let sequence = deletedSequence else {
+            return workflows.unfinishedCount == 0
+                ? nil
+                : "Nothing was removed, because the queue has jobs of workflows. Use `wiber queue purge`."
+        }
+        return workflows[sequence] == nil
+            ? nil
+            : "This message is a job of a workflow. Use `wiber job cancel` or `wiber job erase`."
+    }
+
     /// Turns a purge of a job queue's head into one by subject, which deletes only ready jobs.
     func sparingForms(in topic: borrowing TopicState) -> TopicCommand {
         guard topic.configuration.intended.isJobQueue else { return self }
@@ -64,9 +78,10 @@ extension JobForm {
         case .schedule: "This message is a schedule. Delete it with `wiber schedule rm`."
         case .result: "This message is the result of a job. Delete it with `wiber job erase`."
         case .tasks: "This message lists the queue's move tasks, and cannot be deleted."
-        case .delayed, .dead:
-            "This message is a \(self == .dead ? "dead" : "delayed") job. Use `wiber job cancel`"
-                + " or `wiber job erase`."
+        case .outcome, .history, .run:
+            "This message records the end of a job. Remove its details with `wiber job erase`."
+        case .delayed, .dead, .blocked:
+            "This message is a \(self) job. Use `wiber job cancel` or `wiber job erase`."
         }
     }
 }

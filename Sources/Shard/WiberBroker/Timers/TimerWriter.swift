@@ -210,7 +210,8 @@ package final class TimerWriter: TopicComponent {
             let outcome = mover.move(sequence, to: .ready, slot)
             if outcome == .moved { firedCount += 1 }
             return outcome != .later
-        case .dead, .result, .tasks, nil: return true  // Only an import can give it a timer.
+        case .dead, .result, .tasks, .blocked, .outcome, .history, .run, nil:
+            return true  // Only an import can give it a timer.
         }
     }
 

@@ -13,4 +13,13 @@ extension TopicConsumers {
             return workers.definition.configuration.scheduling.keepsKeyOrder ? .heldInOrder : .held
         }
     }
+
+    /// Returns whether a worker has a ready job, or has finished it; `nil` if that is unknown.
+    func hasWorker(for sequence: Sequence) -> Bool? {
+        guard !isStandby else { return nil }
+        switch self[JobQueue.consumerName]?.progress.job(sequence).phase {
+        case nil, .waiting, .retrying, .dead: return false
+        case .running, .canceling, .finished: return true
+        }
+    }
 }

@@ -66,7 +66,8 @@ final class BatchIntake {
         from client: NATSClient
     ) {
         let (group, inbox) = (groups[slot], reply.map { Array($0) } ?? [])
-        guard group.configuration.stream.allowsAtomicBatches else {
+        guard group.configuration.stream.allowsAtomicBatches || group.configuration.isJobQueue
+        else {
             return refuse(.atomicDisabled, to: inbox, group.id, client)
         }
         let id = ByteString(bytes: NATSHeaders.bytes(of: .batchID, in: body.headers) ?? [])
@@ -197,7 +198,7 @@ final class BatchIntake {
                 isDuplicate: false,
                 domain: shard.configuration.jetStream.domain,
                 stamp: stamp,
-                batch: (key.id, UInt64(text) ?? 0),
+                batch: (key.id, JobTally(text).count),
                 into: &json
             )
         case .rejected(let error, let text, _):

@@ -11,8 +11,8 @@ extension APIError {
         "Invalid job ID: use 1 to \(JobIdentity.idLengthMax) bytes."
     )
     static let invalidJobQuery = badJobRequest(
-        "A list needs a limit from 1 to 256, and one of the states delayed, waiting, running,"
-            + " retrying, canceling and dead."
+        "A list needs a limit from 1 to 256, and one of the states blocked, delayed, waiting,"
+            + " running, retrying, canceling and dead."
     )
     static let invalidJobDelay = badJobRequest(
         "Invalid delay: use a duration such as 90s, 1h30m or 3d, or an RFC 3339 time, at most 100"
@@ -33,6 +33,31 @@ extension APIError {
     static let invalidJobSelection = badJobRequest(
         "Only a cancel or a retry can name many jobs. Give it either state or all."
     )
+
+    static let invalidWorkflowName = badJobRequest(
+        "Invalid workflow name: use 1 to \(WorkflowPlace.nameLengthMax) bytes of text, without"
+            + " control characters."
+    )
+    static let invalidWorkflowRequest = badJobRequest(
+        "Only JOB.INFO, JOB.RETRY and JOB.CANCEL take a workflow, and only JOB.CANCEL takes skip."
+    )
+    static let invalidResultLimit = badJobRequest("A page of results has at most 256 jobs.")
+
+    static func unknownWorkflowField(_ name: String, among known: [String]) -> APIError {
+        badJobRequest(
+            "This request about a workflow has no field '\(name.prefix(64))'. Use"
+                + " \(known.joined(separator: ", ")), and put a key at the end of the subject."
+        )
+    }
+
+    static func unknownWorkflow(_ name: ByteString, in queue: ByteString) -> APIError {
+        APIError(
+            404,
+            messageNotFound.code,
+            "Queue \(queue) has no workflow '\(name)', or no longer remembers it. Check the name and"
+                + " the key."
+        )
+    }
 
     static func noSpaceForJob(_ reason: String) -> APIError {
         APIError(507, badRequest.code, "No further job can move. \(reason)")

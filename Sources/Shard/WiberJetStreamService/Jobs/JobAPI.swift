@@ -39,6 +39,12 @@ final class JobAPI {
             guard (1...256).contains(query.limit), !query.state.selected.isEmpty else {
                 throw .invalidJobQuery
             }
+            if let filter = query.workflows {
+                if let error = task.refusalOfWorkflows { throw error }
+                let respond = reply(WorkflowPage.table, request, task)
+                start = WorkflowListing(query, filter, task, completion: respond).start
+                break
+            }
             if FrameworkTask.isWanted(by: request.endpoint, payload) {
                 task.frameworks = FrameworkTaskReader(task.shard.work)
             }
@@ -68,6 +74,10 @@ final class JobAPI {
         case .streamRedrive: start = try redrive(RedriveRequest(payload: payload), request, task)
         case _:
             let wanted = try JobRequest.table.decodeOptional(payload)
+            if wanted.isForWorkflow {
+                start = try workflow(wanted, payload, request, task)
+                break
+            }
             // An ignored field, such as a key, would change more jobs than the client has meant.
             let known = ["state", "all", "from", "before"]
             if wanted.isForMany, let name = Self.field(in: payload, outside: known) {
@@ -111,6 +121,7 @@ final class JobAPI {
             throw .invalidJobID
         }
         guard wanted.delay.isEmpty || request.endpoint == .jobReschedule else { throw .unusedDelay }
+        if wanted.skips, request.endpoint != .jobCancel { throw .invalidWorkflowRequest }
         if wanted.created != nil, request.endpoint == .jobErase { throw .unusedCreationTime }
         guard wanted.wait == 0 || request.endpoint == .jobInfo, wanted.wait <= JobRequest.waitMax
         else { throw .invalidJobWait }
@@ -125,7 +136,7 @@ final class JobAPI {
             }
         }
         switch request.endpoint {
-        case .jobCancel: return job.cancel
+        case .jobCancel: return wanted.skips ? job.skip : job.cancel
         case .jobErase: return job.erase
         case .jobRetry: return { job.schedule(at: nil) }
         case .jobReschedule:
@@ -146,6 +157,48 @@ final class JobAPI {
         return true
     }
 
+    // MARK: Workflows
+
+    private func workflow(
+        _ wanted: JobRequest,
+        _ payload: [UInt8],
+        _ request: APIRequest,
+        _ task: QueueTask
+    ) throws(APIError) -> QueueTask.Step {
+        guard !task.key.isEmpty || task.reader.queue.keyToken == 0 else {
+            throw .missingKey(in: task.name)
+        }
+        guard WorkflowPlace.isValid(name: wanted.workflow.utf8) else { throw .invalidWorkflowName }
+        if let error = task.refusalOfWorkflows { throw error }
+        // A misspelled `skip` would cancel the workflow.
+        func allow(_ fields: String...) throws(APIError) {
+            guard let name = Self.field(in: payload, outside: ["workflow"] + fields) else { return }
+            throw .unknownWorkflowField(name, among: fields)
+        }
+        let workflow = WorkflowRequest(wanted, task)
+        let respond = reply(JobChanges.table, request, task)
+        switch request.endpoint {
+        case .jobInfo where wanted.wantsResults:
+            try allow("results", "step", "from", "limit")
+            guard wanted.limit <= 256 else { throw .invalidResultLimit }
+            let respond = reply(JobPage.table, request, task)
+            return { workflow.listResults(then: respond) }
+        case .jobInfo:
+            try allow("wait", "from", "results")
+            guard wanted.wait <= JobRequest.waitMax else { throw .invalidJobWait }
+            if wanted.wait > 0 { task.allowWait(of: Instant.Span(nanoseconds: wanted.wait)) }
+            let respond = reply(WorkflowStatus.table, request, task)
+            return { workflow.describe(then: respond) }
+        case .jobRetry:
+            try allow("from", "before")
+            return { workflow.retry(then: respond) }
+        case .jobCancel:
+            try allow("skip", "from", "before")
+            return { wanted.skips ? workflow.skip(then: respond) : workflow.cancel(then: respond) }
+        case _: throw .invalidWorkflowRequest
+        }
+    }
+
     // MARK: Many jobs
 
     private func many(
@@ -157,9 +210,7 @@ final class JobAPI {
         guard cancels || request.endpoint == .jobRetry,
             wanted.state == nil || !wanted.isForAll
         else { throw .invalidJobSelection }
-        let all: [JobState] =
-            cancels
-            ? [.delayed, .waiting, .running, .canceling, .retrying, .dead] : [.retrying, .dead]
+        let all: [JobState] = cancels ? JobState.stored : [.retrying, .dead]
         var order = JobBatch.Order(
             states: wanted.state?.selected ?? all,
             start: wanted.from,

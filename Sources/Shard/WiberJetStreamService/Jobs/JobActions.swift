@@ -14,7 +14,7 @@ struct JobActions {
     /// The result of an attempt to set the time of a job's next attempt.
     enum Outcome {
         case changed
-        /// The job is running, or is waiting and should not be delayed.
+        /// The job is blocked or running, or is waiting and should not be delayed.
         case unchanged
         /// The job is dead, and an unfinished job has its ID.
         case idInUse
@@ -29,10 +29,11 @@ struct JobActions {
     /// Logs the cancellation of jobs, and returns how many of the first ones are handled.
     ///
     /// The consumer may still reserve such a job, but that entry follows the removal in the log.
-    func remove(_ jobs: [StoredJob]) -> Int {
+    func remove(_ jobs: [StoredJob], skips: Bool = false) -> Int {
         let ended = jobs.compactMap { job in
             var end = job.cancellation
             end?.summary.attempts = job.status(in: task.progress)?.attempts
+            if skips { end?.skip() }
             return end
         }
         invariant(ended.count == jobs.count, "a task cancels a job that it has read for a status")
@@ -49,7 +50,7 @@ struct JobActions {
         case .waiting where due == nil: return .unchanged
         case .waiting, .delayed, .dead:
             return move(job, to: due.map { .delayed(until: $0) } ?? .ready)
-        case .running, .canceling, .done, .canceled, .unknown: return .unchanged
+        case .blocked, .running, .canceling, .done, .canceled, .unknown: return .unchanged
         }
     }
 

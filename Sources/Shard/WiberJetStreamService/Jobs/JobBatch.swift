@@ -15,6 +15,8 @@ final class JobBatch {
     struct Order {
         /// Whether the jobs are canceled; otherwise they become due now.
         var cancels = false
+        /// Whether the workflows of the canceled jobs go on without them.
+        var skips: Bool = false
         var states: [JobState]
         /// The first sequence to look at.
         var start: UInt64
@@ -25,6 +27,8 @@ final class JobBatch {
         /// The most jobs to change.
         var limit = UInt64.max
         var selects: (StoredJob) -> Bool = { _ in true }
+        /// Returns the first jobs of a range that may be meant, or `nil` if it no longer knows.
+        var candidates: ((Range<Sequence>, _ limit: Int) -> [Sequence]?)?
     }
 
     /// The number of jobs that are read, changed and committed together.
@@ -93,13 +97,21 @@ final class JobBatch {
         let range = position..<end
         let isApplied = { [topic] in topic.end >= range.upperBound }
         task.wait(until: isApplied) { [self] in
-            topic.select(order.states, in: range, limit: Self.roundMax) { [self] found in
+            select(in: range) { [self] found in
                 let isLast = found.count < Self.roundMax
                 position = isLast ? range.upperBound : found.last?.next ?? range.upperBound
                 loaded = []
                 read(found[...])
             }
         }
+    }
+
+    private func select(in range: Range<Sequence>, then next: @escaping ([Sequence]) -> Void) {
+        guard let candidates = order.candidates else {
+            return topic.select(order.states, in: range, limit: Self.roundMax, then: next)
+        }
+        guard let found = candidates(range, Self.roundMax) else { return task.abandon() }
+        next(found)
     }
 
     private func read(_ unread: ArraySlice<Sequence>) {
@@ -139,7 +151,7 @@ final class JobBatch {
                 idle.append(job)
             }
         }
-        let count = actions.remove(idle)
+        let count = actions.remove(idle, skips: order.skips)
         result.changed += UInt64(count)
         let changed = earlier + idle.prefix(count).map(\.sequence)
         guard count == idle.count else {

@@ -29,11 +29,19 @@ final class JobCounter {
         info.keyToken = UInt64(task.reader.queue.keyToken)
     }
 
-    func start() { if task.key.isEmpty { countAll() } else { countKey([.delayed, nil, .dead]) } }
+    func start() {
+        if task.key.isEmpty { countAll() } else { countKey([.blocked, .delayed, nil, .dead]) }
+    }
 
     private func countAll() {
         let (live, forms) = task.groups.withTopic(task.slot) { ($0.liveMessages, $0.forms) }
         info.schedules = forms.schedules.count
+        info.jobs.blocked = forms.blocked.count
+        if task.broker.jobs.dependencies.isInUse(task.slot) {
+            info.stuckWorkflows = UInt64(
+                task.broker.jobs.dependencies.table(task.slot)?.stuckCount ?? 0
+            )
+        }
         info.jobs.delayed = forms.delayed.count
         info.jobs.dead = forms.dead.count + forms.departing.count
         info.moving = forms.departing.count
@@ -133,7 +141,9 @@ final class JobCounter {
     private func countKey(_ forms: ArraySlice<JobForm?>) {
         guard let form = forms.first else { return completion(info) }
         topic.scan([topic.list(of: form)], in: .zero..<topic.end) { [self] messages in
-            if form == .delayed {
+            if form == .blocked {
+                info.jobs.blocked += UInt64(messages.count)
+            } else if form == .delayed {
                 info.jobs.delayed += UInt64(messages.count)
             } else if form == .dead {
                 info.jobs.dead += UInt64(messages.count)

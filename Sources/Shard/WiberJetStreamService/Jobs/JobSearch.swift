@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberJetStream
+import WiberReplica
 import WiberShardContext
 import WiberTopic
 
@@ -22,6 +23,9 @@ final class JobSearch {
         var isSettled: Bool = false
     }
 
+    /// The number of records among which the one that is meant is sought.
+    private static let recordsMax: Int = 64
+
     private let task: QueueTask
     private let topic: StoredJobs
     private let identity: JobIdentity
@@ -31,6 +35,8 @@ final class JobSearch {
     private let completion: (Result) -> Void
     private var jobs: [StoredJob] = []
     private var trace: JobTrace?
+    /// The record that adds details to the end that the window has.
+    private var record: JobRecord?
 
     /// Prepares a search for the newest `limit` jobs with an ID.
     ///
@@ -58,6 +64,7 @@ final class JobSearch {
             task.then { [self] in
                 guard let found else { return task.abandon() }
                 jobs = []
+                record = nil
                 trace = found.trace
                 read(found.sequences.suffix(limit))
             }
@@ -137,6 +144,48 @@ final class JobSearch {
 
     /// Completes the search with the status of a job that is no longer stored.
     private func report(_ trace: JobTrace?, besides matches: [Match]) {
+        let hasRecords: Bool = task.groups.withTopic(task.slot) {
+            $0.forms.outcomes.count + $0.forms.history.count + $0.forms.runs.count > 0
+        }
+        guard hasRecords, matches.isEmpty else { return report(window: trace, besides: matches) }
+        task.broker.jobs.store.find(identity, task.slot, for: .results) { [self] found in
+            task.then { [self] in
+                guard let found else { return task.abandon() }
+                let records: [Sequence] = task.groups.withTopic(task.slot) { topic in
+                    found.sequences.filter { topic.forms.form(of: $0)?.isRecord == true }
+                }
+                report(records.suffix(Self.recordsMax), or: trace)
+            }
+        }
+    }
+
+    /// Reports the newest record of the job that is meant, unless the window knows more.
+    private func report(_ records: ArraySlice<Sequence>, or trace: JobTrace?) {
+        guard let sequence = records.last else { return report(window: trace, besides: []) }
+        topic.read(sequence) { message in
+            JobRecord(message.body)
+        } then: { [self] (record: JobRecord?) in
+            guard let record else { return restart(after: sequence) }
+            guard record.created == wanted ?? record.created else {
+                return report(records.dropLast(), or: trace)
+            }
+            // Only the window has the result of a job outside a workflow.
+            let isOutdated: Bool =
+                if record.place == nil {
+                    trace?.outcome != nil
+                } else {
+                    wanted == nil && trace?.time ?? .zero > record.finished
+                }
+            guard !isOutdated else {
+                self.record = record
+                return report(window: trace, besides: [])
+            }
+            task.shard.work.charge(formatted: record.lengthMax)
+            completion(Result(matches: [], status: JobStatus(record)))
+        }
+    }
+
+    private func report(window trace: JobTrace?, besides matches: [Match]) {
         let status = JobStatus(of: identity, after: trace)
         guard status.isResultDropped, let sequence = trace?.sequence, topic.isLive(sequence) else {
             return complete(with: status, from: trace, besides: matches)
@@ -168,9 +217,15 @@ final class JobSearch {
             let isSettled: Bool =
                 jobs.isEmpty && trace?.outcome != nil && !end.isResultDropped
                 && trace?.sequence.map { $0 < topic.end } == true
-            return completion(Result(matches: matches, status: end, isSettled: isSettled))
+            var status: JobStatus = end
+            if let record, record.created == end.created ?? record.created, end.state != .unknown {
+                status.subject = ByteString(bytes: record.subject).text
+                status.runTime = record.runTime
+            }
+            return completion(Result(matches: matches, status: status, isSettled: isSettled))
         }
-        report(JobTrace(time: wanted), besides: [])
+        if let record { return completion(Result(matches: [], status: JobStatus(record))) }
+        report(window: JobTrace(time: wanted), besides: [])
     }
 
     private func restart(after sequence: Sequence) {

@@ -25,17 +25,46 @@ extension JobStatus {
         isResultDropped = summary.hasResult
     }
 
+    /// Describes a job by its record.
+    init(_ record: JobRecord) {
+        self.init()
+        id = ByteString(bytes: record.job.id).text
+        key = ByteString(bytes: record.job.key).text
+        subject = ByteString(bytes: record.subject).text
+        state = record.end == .canceled ? .canceled : .done
+        isSkipped = record.end == .skipped
+        attempts = record.attempts
+        releases = record.releases
+        created = record.created
+        finished = record.finished
+        runTime = record.runTime
+        isResultDropped = record.hasResult
+        if let place = record.place { add(place) }
+        if let value = record.value { _ = add(result: value) }
+    }
+
+    mutating func add(_ place: WorkflowPlace) {
+        workflow = place.name.text
+        step = UInt64(place.step)
+        runsAlways = place.runsAlways
+    }
+
     /// Adds a stored result, unless an import has made its JSON invalid.
     mutating func add(_ stored: JobResult) {
-        switch JobOutput(stored: stored.value) {
-        case .json(let json) where Self.isValid(json): result = json
-        case .bytes(let bytes): resultBytes = bytes
-        case .json, .dropped: return
-        }
+        guard add(result: stored.value) else { return }
         attempts = stored.attempts
         releases = stored.releases
         created = stored.created
+    }
+
+    private mutating func add(result value: [UInt8]) -> Bool {
+        switch JobOutput(stored: value) {
+        case .json(let json) where Self.isValid(json): result = json
+        case .bytes(let bytes): resultBytes = bytes
+        case .json, .dropped: return false
+        }
         isResultDropped = false
+        return true
     }
 
     /// Leaves the result out, and says so if there was one.

@@ -1,12 +1,10 @@
 import WiberBase
 import WiberShardContext
 
-/// The requests that wait for the end of a job, on its queue's leader
+/// The requests that wait for the end of a job or a workflow, on its queue's leader
 /// (docs/design/jobs.md#results).
-///
-/// Each end and each move of a job removes its message, so a request watches only that sequence.
 struct ParkedTasks {
-    typealias Entry = (task: QueueTask, sequence: Sequence, step: QueueTask.Step)
+    typealias Entry = (task: QueueTask, isDue: () -> Bool, step: QueueTask.Step)
 
     private struct List {
         var entries: [Entry] = []
@@ -19,8 +17,8 @@ struct ParkedTasks {
             entries.first?.task.shard.work.charge(steps: count)
             for _ in 0..<count {
                 if cursor >= entries.count { cursor = 0 }
-                let (task, sequence, _) = entries[cursor]
-                if task.isActive, task.isWaiting, !StoredJobs(task: task).isRemoved(sequence) {
+                let (task, isDue, _) = entries[cursor]
+                if task.isActive, task.isWaiting, !isDue() {
                     cursor += 1
                 } else {
                     entries.swapAt(cursor, entries.count - 1)
@@ -40,10 +38,10 @@ struct ParkedTasks {
 
     mutating func add(
         _ task: QueueTask,
-        untilRemoved sequence: Sequence,
+        until isDue: @escaping () -> Bool,
         _ step: @escaping QueueTask.Step
     ) {
-        lists[task.slot, default: List()].entries.append((task, sequence, step))
+        lists[task.slot, default: List()].entries.append((task, isDue, step))
     }
 
     /// Checks the next requests of a queue that has changed, and returns those that must continue.

@@ -122,6 +122,11 @@ final class QueueTask {
         return topic.keepFrom == nil ? nil : .badJobRequest("Queue \(name) has a retention hold.")
     }
 
+    /// Why the queue knows no workflows, or `nil` if it does.
+    var refusalOfWorkflows: APIError? {
+        groups.withSettings(slot) { $0.isInert ? .badJobRequest($0.inertText) : nil }
+    }
+
     // MARK: Steps
 
     func then(_ step: @escaping Step) { services.tasks.schedule(self, step) }
@@ -163,9 +168,9 @@ final class QueueTask {
     /// Whether the task has a wait that has not ended.
     var isWaiting: Bool { waitEnd.map { $0 > shard.now } ?? false }
 
-    /// Frees the task's place until a message is removed or the wait ends, and then runs a step.
-    func park(untilRemoved sequence: Sequence, then step: @escaping Step) {
-        services.tasks.park(self, untilRemoved: sequence, step)
+    /// Frees the task's place until a cheap condition holds or the wait ends, and then runs a step.
+    func park(until condition: @escaping () -> Bool, then step: @escaping Step) {
+        services.tasks.park(self, until: condition, step)
     }
 
     /// Gives a purge more time, because it has made progress.
@@ -196,6 +201,12 @@ final class QueueTask {
                 tasks.confirmLeadership(for: self, then: finish)
             }
         }
+    }
+
+    /// Ends the task with an error that depends on what the task has seen.
+    func confirm(failingWith error: APIError) {
+        guard let report = onFailure else { return }
+        confirm { report(error) }
     }
 
     private func hasApplied(_ index: LogIndex, _ next: Sequence) -> Bool {

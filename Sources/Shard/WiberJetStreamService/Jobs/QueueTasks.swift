@@ -111,11 +111,11 @@ final class QueueTasks {
         if line.ordinaryCount + line.waitCount == 0 { lines[tenant] = nil }
     }
 
-    /// Gives a running task's place to the next one, until a message is removed or its wait ends.
-    func park(_ task: QueueTask, untilRemoved sequence: Sequence, _ step: @escaping Step) {
+    /// Gives a running task's place to the next one, until a condition holds or its wait ends.
+    func park(_ task: QueueTask, until condition: @escaping () -> Bool, _ step: @escaping Step) {
         guard let line = lines[Tenant(slot: task.slot, key: task.key)] else { return }
         line.running.removeAll { $0 === task }
-        parked.add(task, untilRemoved: sequence, step)
+        parked.add(task, until: condition, step)
         startNext(in: line)
     }
 

@@ -17,6 +17,8 @@ final class SingleJobRequest {
     private let id: String
     /// The time at which the only job that is meant was published.
     private let created: Timestamp?
+    /// The workflow that a job must have in order to be skipped; empty for any.
+    private let workflow: String
     /// Whether the request is a `JOB.INFO`.
     private let onlyReads: Bool
     private let task: QueueTask
@@ -34,6 +36,7 @@ final class SingleJobRequest {
     ) {
         id = request.id
         created = request.created
+        workflow = request.workflow
         self.task = task
         self.onlyReads = onlyReads
         self.completion = completion
@@ -51,7 +54,13 @@ final class SingleJobRequest {
                 return completion(.success(status))
             }
             if task.isWaiting {
-                return task.park(untilRemoved: job.sequence) { [self] in describe(following: job) }
+                // Each end and each move of a job removes its message.
+                let topic = StoredJobs(task: task)
+                return task.park {
+                    topic.isRemoved(job.sequence)
+                } then: { [self] in
+                    describe(following: job)
+                }
             }
             if status.state.isRunning { status.progress = task.workers?.report(on: job.sequence) }
             completion(.success(status))
@@ -133,6 +142,8 @@ final class SingleJobRequest {
         switch status.state {
         case .running, .canceling:
             completion(.failure(.cannot(verb, "it is \(state). Wait for its worker.")))
+        case .blocked:
+            completion(.failure(.cannot(verb, "it is blocked. \(status.blockedBy)")))
         case .done, .canceled:
             let reason = "it is \(state), and its payload is deleted. Publish it with a new ID."
             completion(.failure(.cannot(verb, reason)))
@@ -158,6 +169,29 @@ final class SingleJobRequest {
         }
     }
 
+    /// Ends the job of a workflow as if it were done, unless a worker has it.
+    func skip() {
+        task.cancels = true
+        find { [self] found in
+            guard let (job, status) = found.matches.last else {
+                guard found.status.state != .done else { return completion(.success(found.status)) }
+                return completion(.failure(.jobNotStored(found.status.state)))
+            }
+            guard !status.workflow.isEmpty, workflow.isEmpty || workflow == status.workflow else {
+                let reason: String =
+                    status.workflow.isEmpty
+                    ? "it is not part of a workflow. Cancel it instead."
+                    : "it is part of workflow '\(status.workflow)'. Check the ID."
+                return completion(.failure(.cannot("skip", reason)))
+            }
+            guard !status.state.isRunning else {
+                return completion(.failure(.cannot("skip", "it is running. Wait for its worker.")))
+            }
+            guard actions.remove([job], skips: true) == 1 else { return task.later(skip) }
+            actions.awaitRemoval(of: [job.sequence], then: describe)
+        }
+    }
+
     private func remove(
         _ matches: [JobSearch.Match],
         orElse retry: @escaping QueueTask.Step,
@@ -178,6 +212,8 @@ final class SingleJobRequest {
         status.state = .canceled
         status.created = newest.created
         status.releases = newest.releases
+        status.workflow = newest.workflow
+        status.step = newest.step
         status.lastError = newest.lastError
         status.isErrorDropped = newest.isErrorDropped
         // No attempts must mean that none of the jobs has reached a worker since it was last sent back.
@@ -224,7 +260,13 @@ final class SingleJobRequest {
         for result in batch {
             task.broker.backups.finishedJobs.willPerform(.remove(result), task.slot)
         }
-        guard task.broker.jobs.store.remove(results: batch, task.slot) else {
+        // A workflow still needs the ends of its jobs.
+        let outcomes: [Sequence] = task.groups.withTopic(task.slot) { topic in
+            batch.filter(topic.forms.outcomes.contains)
+        }
+        guard outcomes.allSatisfy({ task.broker.jobs.workflows.erase(record: $0, task.slot) }),
+            task.broker.jobs.store.remove(results: batch, task.slot)
+        else {
             return task.later { [self] in remove(results: results, reporting: status) }
         }
         task.extendDeadline()

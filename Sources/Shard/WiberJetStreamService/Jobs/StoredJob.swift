@@ -48,7 +48,11 @@ struct StoredJob {
         status.movingTo = JobDeparture(message.body)?.destination.text ?? ""
         status.source = header(.movedSource) ?? ""
         status.sourceError = header(.movedError).map(JobErrorText.error(inHeader:)) ?? ""
-        if form == .dead {
+        if let place = WorkflowPlace(message.body) { status.add(place) }
+        if form == .blocked {
+            status.state = .blocked
+            status.blockedBy = "The job that it replaces is still running."
+        } else if form == .dead {
             status.state = .dead
             status.releases = DeadReceipt(headers: message.body.headers)?.releases ?? 0
             status.attempts = DeadReceipt.attempts(in: message.body.headers)
@@ -94,11 +98,16 @@ extension JobState {
         }
     }
 
+    /// The states of the jobs that have a message.
+    static let stored: [JobState] = [
+        .blocked, .delayed, .waiting, .running, .canceling, .retrying, .dead,
+    ]
+
     /// The states that a request for this one selects.
     var selected: [JobState] {
         switch self {
         case .running: [.running, .canceling]
-        case .delayed, .waiting, .retrying, .canceling, .dead: [self]
+        case .blocked, .delayed, .waiting, .retrying, .canceling, .dead: [self]
         case .done, .canceled, .unknown: []
         }
     }

@@ -27,6 +27,14 @@ struct StoredJobs {
     func status(of job: StoredJob) -> JobStatus? {
         guard isLive(job.sequence), var status = job.status(in: task.progress) else { return nil }
         status.isQueuePaused = task.pauseEnd != nil && !status.state.isRunning && job.form != .dead
+        if job.form == .blocked, !status.workflow.isEmpty {
+            let member: WorkflowTable.Member? = task.broker.jobs.dependencies.table(task.slot)?[
+                job.sequence
+            ]
+            status.blockedBy =
+                member.map { $0.workflow.reason(forBlocking: $0) }
+                ?? "It waits for the lower steps."
+        }
         return status
     }
 
@@ -72,6 +80,7 @@ struct StoredJobs {
         let all: [JobProgress.Phase] = [.waiting, .running, .canceling, .retrying, .dead]
         let phases = all.filter { JobState($0).map(states.contains) == true }
         var forms: [JobForm?] = phases.isEmpty ? [] : [nil]
+        if states.contains(.blocked) { forms.append(.blocked) }
         if states.contains(.delayed) { forms.append(.delayed) }
         if states.contains(.dead) { forms.append(.dead) }
         func gather(_ rest: ArraySlice<JobForm?>, _ found: [Sequence]) {
@@ -110,7 +119,7 @@ struct StoredJobs {
             }
             select(form, phases, in: range, limit: limit) { gather(rest.dropFirst(), found + $0) }
         }
-        gather([.delayed, nil, .dead], [])
+        gather([.blocked, .delayed, nil, .dead], [])
     }
 
     /// Returns the jobs among the first `limit` messages of a range, and the sequence after those.
@@ -121,10 +130,7 @@ struct StoredJobs {
             var next = topic.firstKept(from: range.lowerBound)
             for _ in 0..<limit {
                 guard next < range.upperBound else { break }
-                switch topic.forms.form(of: next) {
-                case nil, .delayed, .dead: found.append(next)
-                case .schedule, .result, .tasks: break
-                }
+                if topic.forms.form(of: next)?.isJob != false { found.append(next) }
                 next = topic.firstKept(from: next.next)
             }
             return (found, min(next, range.upperBound))
@@ -139,7 +145,9 @@ struct StoredJobs {
     ) -> [Sequence] {
         if let form {
             let forms = task.groups.withTopic(task.slot) { $0.forms }
-            let sets = form == .dead ? [forms.dead, forms.departing] : [forms.delayed]
+            let sets =
+                form == .dead
+                ? [forms.dead, forms.departing] : [form == .blocked ? forms.blocked : forms.delayed]
             return sets.flatMap { $0.first(limit, in: range) }
         }
         let progress = task.progress

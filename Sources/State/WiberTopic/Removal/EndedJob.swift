@@ -28,9 +28,21 @@ public struct EndedJob: Sendable {
         }
     }
 
+    /// A record in the open chunk.
+    public struct StoredRecord {
+        /// The record.
+        public let record: JobRecord
+        /// The sequence of its message.
+        public let sequence: Sequence
+        /// The size of its encoded body, in bytes.
+        public let length: UInt32
+        /// The sequence of the job that it has replaced.
+        public let job: Sequence
+    }
+
     /// The number of jobs whose removals and remnants are certain to fit one chunk.
     public static let countMax = ChunkHeader.countMax / 4
-    /// The size of the results in a chunk for several jobs, in bytes.
+    /// The size of the results and records in a chunk for several jobs, in bytes.
     public static let resultBytesMax = ChunkHeader.bodiesTarget / 2
 
     /// The job's sequence in its topic.
@@ -45,6 +57,10 @@ public struct EndedJob: Sendable {
     public var summary = JobSummary()
     /// The message that is stored in place of the last remnant; `nil` also if the result is dropped.
     public var result: JobResult?
+    /// The records that the job leaves, of which a workflow's is the first.
+    ///
+    /// They get the ``summary`` and the ``result`` when they are stored.
+    public var records: [JobRecord] = []
     /// The digests of the remnants, in the order of their rows.
     private var digests: (death: Digest128?, job: Digest128?, id: Digest128?) = (nil, nil, nil)
 
@@ -56,6 +72,17 @@ public struct EndedJob: Sendable {
         sequence = job.sequence
         length = UInt32(clamping: job.length)
         self.outcome = outcome
+        if let place = WorkflowPlace(job.body) {
+            // The record answers all requests about the job, so it needs no remnants.
+            guard var record = JobRecord(.workflow(place), of: job, outcome, rule.reader) else {
+                return nil
+            }
+            record.origin = job.body.jobOrigin ?? job.sequence
+            record.givenID = NATSHeaders.bytes(of: .id, in: job.body.headers) ?? []
+            records = [record]
+            leavesNoOtherEvent = false
+            return
+        }
         leavesNoOtherEvent = isShared && !isDead && !Self.isClaimedByPublish(job.body, id: id)
         var found = digests
         rule.reader.withIndexName(of: job.body, id: id) { name in
@@ -101,6 +128,35 @@ public struct EndedJob: Sendable {
         result?.releases = releases
     }
 
+    /// The job's place in its workflow, if it has one.
+    public var place: WorkflowPlace? { records.isEmpty ? nil : records[0].place }
+
+    /// Whether the job's end cancels the later steps of its workflow.
+    public var cancelsSteps: Bool { place != nil && records[0].end == .canceled }
+
+    /// An upper bound on the size of the result and the records, in bytes.
+    public var keptLengthMax: Int { records.reduce(result?.lengthMax ?? 0) { $0 + $1.lengthMax } }
+
+    /// Drops the result, and the records that no workflow depends on, because space is short.
+    public mutating func keepOnlyOutcome() {
+        result = nil
+        records.removeAll { $0.place == nil }
+    }
+
+    /// Lets the workflow of a canceled job go on as if the job were done.
+    public mutating func skip() { for index in records.indices { records[index].end = .skipped } }
+
+    /// Returns one of the ``records`` as it is stored for an end at `time`.
+    public func complete(_ given: JobRecord, at time: Timestamp) -> JobRecord {
+        var record: JobRecord = given
+        record.finished = time
+        record.attempts = summary.attempts ?? 0
+        record.releases = result?.releases ?? 0
+        record.hasResult = summary.hasResult
+        if record.place != nil { record.value = result?.value }
+        return record
+    }
+
     /// Leaves the outcome and the result of the job's ID to a later job that has had it.
     public mutating func yieldID() {
         guard digests.job != nil else { return }
@@ -118,25 +174,59 @@ public struct EndedJob: Sendable {
     /// The same chunk removes the remnants, so that no reader ever sees one.
     ///
     /// - Precondition: The open chunk is empty. There is one job, or there are at most ``countMax``
-    ///   whose results have at most ``resultBytesMax``.
+    ///   whose results and records have at most ``resultBytesMax``.
+    /// - Returns: The records that were stored.
+    @discardableResult
     public static func replace(
         _ jobs: ArraySlice<EndedJob>,
         in topic: inout TopicState,
         wall: Timestamp
-    ) {
+    ) -> [StoredRecord] {
         invariant(topic.isBuilderEmpty, "remnants beside open messages")
         invariant(jobs.count <= countMax, "\(jobs.count) remnants in one chunk")
         var remnants: [MessageIndex.Row] = []
+        var stored: [StoredRecord] = []
         remnants.reserveCapacity(2 * jobs.count)
-        for ended in jobs where ended.result == nil && topic.isLive(ended.sequence) {
-            ended.replace(in: &topic, wall: wall, remnants: &remnants)
+        var ending: [Int] = []
+        for index in jobs.indices where jobs[index].result == nil {
+            guard topic.isLive(jobs[index].sequence) else { continue }
+            jobs[index].replace(in: &topic, wall: wall, remnants: &remnants)
+            if !jobs[index].records.isEmpty { ending.append(index) }
         }
-        for ended in jobs where ended.result != nil && topic.isLive(ended.sequence) {
-            ended.replace(in: &topic, wall: wall, remnants: &remnants)
+        for index in jobs.indices where jobs[index].result != nil {
+            guard topic.isLive(jobs[index].sequence) else { continue }
+            jobs[index].replace(in: &topic, wall: wall, remnants: &remnants)
+            if !jobs[index].records.isEmpty { ending.append(index) }
         }
+        for index in ending { jobs[index].addRecords(to: &topic, wall: wall, stored: &stored) }
         // In this order, the remnants of all jobs without results share one range of removals.
         for row in remnants { topic.removals.addRolledUp(row) }
         topic.subjects.index?.goneFromWithin()
+        return stored
+    }
+
+    private func addRecords(
+        to topic: inout TopicState,
+        wall: Timestamp,
+        stored: inout [StoredRecord]
+    ) {
+        var conditions = PublishConditions()
+        conditions.isExempt = true
+        for given in records {
+            let record: JobRecord = complete(given, at: topic.openChunk.nextTime(at: wall))
+            record.withBody { body in
+                let admission = topic.admit(body, digest: nil, wall: wall, conditions: conditions)
+                guard case .accepted(let new, _) = admission else { return }
+                stored.append(
+                    StoredRecord(
+                        record: record,
+                        sequence: new,
+                        length: UInt32(body.encodedLength),
+                        job: sequence
+                    )
+                )
+            }
+        }
     }
 
     private func replace(
@@ -169,5 +259,15 @@ public struct EndedJob: Sendable {
         let admission = topic.admit(body, digest: digest, wall: time, conditions: conditions)
         guard case .accepted(let new, _) = admission else { return nil }
         return MessageIndex.Row(sequence: new, length: UInt32(body.encodedLength))
+    }
+}
+
+extension JobRecord {
+    /// Describes the end of a stored job, or returns `nil` if the message is not a job.
+    init?(_ purpose: Purpose, of message: Message, _ outcome: JobOutcome, _ reader: JobReader) {
+        guard let job = reader.identity(of: message.body) else { return nil }
+        self.init(purpose, of: job, end: outcome == .done ? .done : .canceled)
+        subject = reader.subject(of: message.body) ?? []
+        created = message.body.jobCreated ?? message.time
     }
 }

@@ -18,12 +18,13 @@ public import WiberBase
 ///     rollups      the open range: term, first, end, or zeros; count u8, then ranges: first, end
 ///     archive      the index of the last entry that made an object out of date
 ///     swept limit  index, limit, start of the hold, or zeros if it is unknown
-///     copies       only if the topic has redriven copies: their runs, as for forms
+///     copies       only if the topic has redriven copies or later forms: their runs, as for forms
+///     later forms  only if it has any: blocked jobs, jobs of workflows, outcomes, history and runs
 public struct TopicCheckpoint: Sendable {
     private static let version: UInt8 = 3
 
     let deleted: SequenceSet
-    private let forms: StoredForms
+    private var forms: StoredForms
     let copies: HiddenCopies
     let relocations: RelocationTable
     let erasures: Erasures
@@ -66,6 +67,7 @@ public struct TopicCheckpoint: Sendable {
         copies = HiddenCopies(
             stored: reader.remaining > 0 ? try SequenceRuns(from: &reader) : SequenceRuns()
         )
+        if reader.remaining > 0 { try forms.readLaterSets(from: &reader) }
         guard reader.remaining == 0 else {
             throw .invalid(field: "length", value: UInt64(reader.remaining))
         }
@@ -90,7 +92,8 @@ public struct TopicCheckpoint: Sendable {
         bytes.appendInteger(swept?.index.rawValue ?? 0)
         bytes.appendInteger(swept?.limit.limit ?? 0)
         bytes.appendInteger(swept?.limit.heldFrom.rawValue ?? 0)
-        if !copies.isEmpty { copies.stored.encode(into: &bytes) }
+        if !copies.isEmpty || forms.hasLaterSets { copies.stored.encode(into: &bytes) }
+        if forms.hasLaterSets { forms.encodeLaterSets(into: &bytes) }
         return bytes
     }
 

@@ -256,7 +256,7 @@ extension ArraySlice<ImportedMessage> {
                 time: message.time,
                 digest: rule.digest(of: body, digester),
                 form: rule.jobs == nil ? nil : body.jobForm,
-                isMarked: rule.jobs != nil && body.isMarkedJob,
+                marks: rule.jobs == nil ? [] : JobMarks(of: body),
                 isCopy: RedrivenCopy.isCopy(body)
             )
             return true

@@ -75,7 +75,8 @@ public struct PublishConditions: Equatable, Sendable {
 
     /// A stored message that another one replaces.
     public struct Replaced: Equatable, Sendable {
-        let sequence: Sequence
+        /// The message's sequence.
+        public let sequence: Sequence
         let length: UInt32
 
         /// Names a message whose encoded body has `length` bytes.

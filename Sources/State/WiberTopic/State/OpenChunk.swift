@@ -43,7 +43,7 @@ struct OpenChunk {
             time: time,
             digest: digest,
             form: isOfQueue ? body.jobForm : nil,
-            isMarked: isOfQueue && body.isMarkedJob
+            marks: isOfQueue ? JobMarks(of: body) : []
         )
         if rollsUpAll { rollup = (next, bodyBytes) }
         lastID.set(body.id, of: next)

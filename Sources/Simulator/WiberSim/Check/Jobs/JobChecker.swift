@@ -143,7 +143,7 @@ final class JobChecker {
             switch body.jobForm {
             case .delayed: .delayed
             case .dead: .dead
-            case .schedule, .result, .tasks, nil: .waiting
+            case .schedule, .result, .tasks, .blocked, .outcome, .history, .run, nil: .waiting
             }
         JobDeadlineChecker.willStore(job, as: phase, message, world)
         job.timedOutAt = DeadReceipt(headers: body.headers)?.end == .timeout ? job.sequence : nil

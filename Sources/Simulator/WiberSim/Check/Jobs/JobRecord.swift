@@ -139,6 +139,7 @@ final class JobRecord {
         switch state {
         case .unknown:
             return phase == .absent || phase == .ended && (mayLackOutcome || mayExpire(world))
+        case .blocked: return false
         case .delayed: return phase == .delayed
         case .waiting, .running:
             if case .retrying(_, let due) = phase {

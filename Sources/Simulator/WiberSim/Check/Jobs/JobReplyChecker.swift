@@ -45,7 +45,7 @@ struct JobReplyChecker {
         reported(status, of: job, world)
         switch status.state {
         case .done, .unknown: break
-        case .delayed, .waiting, .running, .retrying, .dead:
+        case .blocked, .delayed, .waiting, .running, .retrying, .dead:
             job.require(false, Self.cancelCheck, "is \(status.state) after its cancel", world)
         case .canceling, .canceled:
             stop(job, world)

@@ -19,7 +19,7 @@ package struct QueueCall<Reply: Sendable>: Sendable {
     private let endpoint: Endpoint
 
     /// `last` is the token after the queue's name, which errors call `noun`.
-    private init(
+    init(
         _ endpoint: Endpoint,
         _ queue: String,
         _ last: String?,

@@ -154,7 +154,7 @@ package struct QueueSetting: Sendable {
         Self(
             "atomic_batches",
             nil,
-            "Let a publisher store several jobs, or none of them.",
+            "Report allow_atomic to NATS clients. A queue takes atomic batches in any case.",
             topic: "atomic_batches"
         ),
         Self(

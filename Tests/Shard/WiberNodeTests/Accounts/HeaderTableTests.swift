@@ -54,6 +54,7 @@ struct HeaderTableTests {
             (["\(name): @at 2000-01-01T00:00:00Z", "Nats-Schedule-Target: t.run"], Outcome())
         case .scheduler, .scheduleNext: (cancellation, .stored)
         case .replaces: (["\(name): 7", "Wiber-Delay: 1h"], Outcome(delayed: 0, hasError: true))
+        case .replaceID, .workflow: (["\(name): a"], .stored)
         case .delay: (["\(name): 1h"], Outcome(delayed: 1))
         }
     }

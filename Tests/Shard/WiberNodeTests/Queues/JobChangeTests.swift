@@ -117,7 +117,7 @@ struct JobChangeTests {
         case .running: #expect(desk.pull())
         case .delayed: _ = desk.text("JOB.RESCHEDULE.mail.acme", #"{"id":"a","delay":"1h"}"#)
         case .canceled: _ = desk.job("CANCEL", "a")
-        case .waiting, .canceling, .unknown: break
+        case .blocked, .waiting, .canceling, .unknown: break
         }
         #expect(desk.state("a") == state)
         for text in [payload, error] { #expect(desk.harness.files(with: text).count >= 3) }

@@ -103,6 +103,17 @@ struct JobDesk {
     /// Publishes a job and brings it into a state; no other job may be waiting unless it stays so.
     func add(_ id: String, key: String = "acme", in state: JobState) {
         guard state != .unknown else { return }
+        guard state != .blocked else {
+            _ = publish("x", key: key, "Wiber-Workflow: \(id)", "Wiber-Step: 1", "Wiber-Delay: 1h")
+            _ = publish(
+                "x",
+                key: key,
+                "Wiber-Workflow: \(id)",
+                "Wiber-Step: 2",
+                "Nats-Msg-Id: \(id)"
+            )
+            return
+        }
         add(id, key: key, delay: state == .delayed ? "1h" : nil)
         if ![.delayed, .waiting, .canceled].contains(state) { #expect(pull()) }
         switch state {
@@ -110,7 +121,7 @@ struct JobDesk {
         case .dead: answer("+TERM boom")
         case .done: answer("+ACK")
         case .canceling, .canceled: #expect(job("CANCEL", id, key: key)?.state == state)
-        case .delayed, .waiting, .running, .unknown: break
+        case .blocked, .delayed, .waiting, .running, .unknown: break
         }
     }
 
@@ -155,7 +166,7 @@ struct JobDesk {
         guard let jobs = ask(QueueInfo.table, "QUEUE.INFO.mail")?.jobs else { return [.unknown: 1] }
         let all: [JobState: UInt64] = [
             .delayed: jobs.delayed, .waiting: jobs.waiting, .running: jobs.running,
-            .retrying: jobs.retrying, .dead: jobs.dead,
+            .retrying: jobs.retrying, .dead: jobs.dead, .blocked: jobs.blocked,
         ]
         return all.filter { $0.value > 0 }
     }

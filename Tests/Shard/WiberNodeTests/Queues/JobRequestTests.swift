@@ -16,7 +16,7 @@ struct JobRequestTests {
         #expect(desk.job("CANCEL", "a", key: "other")?.state == .unknown)
         let (expected, attempts): (JobState, UInt64?) =
             switch state {
-            case .delayed, .waiting: (.canceled, 0)
+            case .blocked, .delayed, .waiting: (.canceled, 0)
             case .retrying, .dead: (.canceled, 1)
             case .running, .canceling: (.canceling, 1)
             case .done: (.done, 1)

@@ -121,7 +121,7 @@ struct UniqueJobTests {
         #expect(reply.contains("Invalid job") && reply.contains("Wiber-Unique-Id"))
     }
 
-    @Test func `an atomic batch is refused if an ID is in use, or occurs twice`() {
+    @Test func `an atomic batch leaves out an ID that is in use, and is refused if one occurs twice`() {
         let desk = JobDesk(["atomic_batches": "true"])
         func commit(_ ids: String...) -> String {
             let client = desk.harness.natsClient(0)
@@ -137,8 +137,8 @@ struct UniqueJobTests {
         }
         #expect(commit("a", "a").contains("duplicate message id"))
         #expect(isAdded(commit("a", "b")))
-        #expect(commit("c", "b").contains("duplicate message id"))
-        #expect(desk.counts == [.waiting: 2])
+        #expect(commit("c", "b").number(of: "duplicates") == 1)
+        #expect(desk.counts == [.waiting: 3])
     }
 
     // MARK: Failures

@@ -1,0 +1,71 @@
+import Testing
+import WiberBase
+import WiberJetStream
+import WiberShardContext
+
+@Suite("The newest change wins")
+struct ReplacedJobTests {
+    private static let id = ["Wiber-Replace-Id: sync"]
+
+    @Test(arguments: [JobState.waiting, .delayed, .retrying])
+    func `a job that no worker has takes the new payload and delay`(state: JobState) throws {
+        let shop = Shop(nodes: 3)
+        #expect(
+            !shop.publish("old", Self.id + (state == .delayed ? ["Wiber-Delay: 1h"] : [])).contains(
+                "replaced"
+            )
+        )
+        if state == .retrying { shop.answer(try #require(shop.pull()), "-NAK") }
+        let before = try #require(shop.job("sync"))
+        #expect(before.state == state)
+        #expect(shop.publish("new", Self.id + ["Wiber-Delay: 5s"]).contains("replaced"))
+        #expect(shop.job("sync")?.created == before.created && shop.messageCount == 1)
+        #expect(shop.work() == [])
+        shop.harness.run(for: .seconds(5))
+        #expect(shop.work() == ["new"])
+    }
+
+    @Test(arguments: ["+ACK", "-NAK", "+TERM", ""])
+    func `the last successor runs once the running job has ended`(verdict: String) throws {
+        let shop = Shop(nodes: 3, ["ack_wait": "20s"])
+        shop.publish("running", Self.id)
+        let running = try #require(shop.pull())
+        #expect(!shop.publish("second", Self.id).contains("replaced"))
+        shop.lead(on: 1)
+        #expect(shop.publish("third", Self.id).contains("replaced"))
+        #expect(shop.publish("x", ["Wiber-Unique-Id: sync"]).contains(#""duplicate":true"#))
+        #expect(shop.job("sync")?.state == .blocked && shop.work() == [])
+        if verdict.isEmpty {
+            shop.harness.run(for: .seconds(25))
+        } else {
+            shop.answer(running, verdict)
+        }
+        #expect(shop.work() == ["third"])
+        #expect(shop.job("sync")?.state == .done)
+        #expect(shop.ask(QueueInfo.table, "QUEUE.INFO.mail")?.jobs == JobCounts())
+    }
+
+    @Test func `a repeated publish does not bring an older change back`() {
+        let shop = Shop()
+        shop.publish("first", Self.id + ["Nats-Msg-Id: 1"])
+        shop.publish("second", Self.id + ["Nats-Msg-Id: 2"])
+        #expect(shop.publish("first", Self.id + ["Nats-Msg-Id: 1"]).contains(#""duplicate":true"#))
+        #expect(shop.work() == ["second"])
+    }
+
+    @Test func `a promoted standby has only the last change`() throws {
+        let sites = LaggingStandby()
+        try sites.addQueue(Shop.settings)
+        let primary = Shop(sites.harness, sites.primary)
+        primary.publish("first", Self.id)
+        sites.follow()
+        sites.passesOutlines = false
+        let running = try #require(primary.pull())
+        primary.publish("second", Self.id)
+        primary.answer(running)
+        primary.publish("third", Self.id)
+        sites.harness.run(for: .seconds(5))
+        sites.promote()
+        #expect(Shop(sites.harness, sites.standby).work() == ["third"])
+    }
+}

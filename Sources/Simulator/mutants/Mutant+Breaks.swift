@@ -127,6 +127,7 @@ extension Mutant {
             "invariant: MQTT deliveries"
         case .willLostInTakeover: "invariant: Wills"
         case .deferredChunkNotRead: "invariant: Deferred messages"
+        case .lateReadingStored: "invariant: Retained values"
         case .originAckedBeforeCommit, .deliveryGapIgnored, .recreatedOriginContinued,
             .recreatedOriginByTime, .standbyConsumes:
             "invariant: Copies between clusters"

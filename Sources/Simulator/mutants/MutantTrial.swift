@@ -163,7 +163,7 @@ extension Mutant {
             .nodes(.accounts)
         case .oldTokenAdmitted, .fenceEpochIgnored, .requestsNotFenced, .burstRepeatedOutOfOrder,
             .unknownWriteAcknowledged, .publishIDNotRecorded, .releasedBeforeRecorded,
-            .willLostInTakeover, .deferredChunkNotRead:
+            .willLostInTakeover, .deferredChunkNotRead, .lateReadingStored:
             .nodes(.mqtt)
         case .originAckedBeforeCommit, .deliveryGapIgnored, .recreatedOriginContinued,
             .recreatedOriginByTime, .standbyConsumes, .leafAcksNotAnnounced, .leafAccountLost,

@@ -397,6 +397,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case willLostInTakeover
     /// A linearizable read does not wait for the messages whose commit is deferred.
     case deferredChunkNotRead
+    /// A retained message with QoS 0 replaces a value that was acknowledged after its receipt.
+    case lateReadingStored
 
     // MARK: Copies between clusters (docs/design/copies.md#external-origins)
 

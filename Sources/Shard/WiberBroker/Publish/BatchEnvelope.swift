@@ -9,6 +9,9 @@ package import WiberBase
 ///
 /// The reply has the last sequence and the number of stored messages (``StoredBatch``). If the leader
 /// refuses the batch's ``Fence``, that number is 0, and the topic's epoch replaces the sequence.
+///
+/// Behind a fence, an event time is the time at which the sender received the message. The leader
+/// does not store it. ``LateReadings`` at the start of a batch count as stored, with the sequence 0.
 package struct BatchEnvelope {
     /// The maximum size of an atomic batch, in bytes.
     package static let lengthMax = 8 << 20

@@ -32,21 +32,30 @@ extension PublishAdmission {
         _ = prepare(&run, context, mayWait: false)
         if run.keys.isEmpty { run.keys = Array(repeating: PublishRun.Key(), count: run.count) }
         guard !opened.isAtomic else { return try admitAtomically(run, &context, &outcomes) }
-        let listsUnwanted: Bool = envelope.internalID != nil && meta.level >= .release05
-        let isDeferred: Bool = envelope.internalID.flatMap(Fence.init)?.defersCommit == true
-        admitInOrder(run, listsUnwanted: listsUnwanted, isDeferred: isDeferred, &context, &outcomes)
+        guard let fence = envelope.internalID.flatMap(Fence.init) else {
+            _ = admitInOrder(run, countMax: run.count, behind: nil, &context, &outcomes)
+            return
+        }
+        let late = lateReadings.screen(run, from: fence.resource, at: context.now, context.slot) {
+            admitInOrder(run, countMax: $0, behind: fence, &context, &outcomes)
+        }
+        if late > 0 { outcomes.recordStored(.zero, wantsStamp: false, value: "\(late)") }
     }
 
     /// Stores messages up to the first one that fails, whose error counts only if it is the first.
+    ///
+    /// - Returns: The number of stored messages.
     private func admitInOrder(
         _ run: PublishRun,
-        listsUnwanted: Bool,
-        isDeferred: Bool,
+        countMax: Int,
+        behind fence: Fence?,
         _ context: inout Context,
         _ outcomes: inout PublishOutcomes
-    ) {
+    ) -> Int {
+        let listsUnwanted: Bool = fence != nil && meta.level >= .release05
         var (stored, single) = (StoredBatch(), PublishOutcomes())
-        for (publish, key) in zip(run.publishes, run.keys) {
+        for (var publish, key) in zip(run.publishes.prefix(countMax), run.keys) {
+            if fence != nil { publish.body.eventTime = nil }  // It is the time of receipt.
             let unwantedCount: Int = context.unwantedCount
             single.removeAll()
             do {
@@ -63,12 +72,17 @@ extension PublishAdmission {
             }
             stored.count += 1
         }
-        guard stored.count > 0 else { return outcomes.append(single) }
-        guard isDeferred, !groups.withTopic(context.slot, { $0.isBuilderEmpty }) else {
-            return outcomes.recordStored(stored.last, wantsStamp: false, value: stored.value)
+        if stored.count == 0 {
+            outcomes.append(single)
+        } else if fence?.defersCommit == true,
+            !groups.withTopic(context.slot, { $0.isBuilderEmpty })
+        {
+            commits.deferred.add(stored.count, context.slot)
+            outcomes.recordDeferred(stored.last, value: stored.value)
+        } else {
+            outcomes.recordStored(stored.last, wantsStamp: false, value: stored.value)
         }
-        commits.deferred.add(stored.count, context.slot)
-        outcomes.recordDeferred(stored.last, value: stored.value)
+        return stored.count
     }
 
     private func admitAtomically(

@@ -38,6 +38,7 @@ final class PublishAdmission: TopicComponent {
     let subjects: PublishSubjects
     let republisher: Republisher
     let fences: FenceTable
+    let lateReadings: LateReadings
 
     private var counters = Counters()
 
@@ -90,6 +91,7 @@ final class PublishAdmission: TopicComponent {
         subjects = PublishSubjects(lower, rewriter.mapper, rewriter.unfinishedJobs)
         republisher = Republisher(lower)
         fences = FenceTable(shard)
+        lateReadings = LateReadings(lower)
     }
 
     // MARK: - Admitting publishes
@@ -454,6 +456,7 @@ final class PublishAdmission: TopicComponent {
     func stopLeading(_ slot: GroupSlot) {
         republisher.stopLeading(slot)
         fences.drop(slot)
+        lateReadings.drop(slot)
     }
 
     /// Clears the state of a slot that now holds another group, or none.

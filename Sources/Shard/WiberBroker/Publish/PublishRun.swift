@@ -10,7 +10,7 @@ import WiberTopic
 /// bytes. The buffers are used again for the next run, so that a run allocates nothing.
 package struct PublishRun {
     struct Publish {
-        let body: MessageBody
+        var body: MessageBody
         let options: PublishOptions
         /// Whether a forwarded body could not be decoded.
         var isMalformed = false

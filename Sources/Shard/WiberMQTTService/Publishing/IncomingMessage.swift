@@ -18,6 +18,8 @@ final class IncomingMessage {
     var clearance: Clearance?
     var headers: MessageHeaders
     let number: UInt64
+    /// The time of receipt of a retained message with QoS 0; `nil` for any other.
+    let receivedAt: Timestamp?
     /// Whether the copy for sessions has an ID too, so that it is never stored twice.
     var isUnique: Bool
     /// Whether the sender learns of a refusal; otherwise the node logs it, and does the other steps.
@@ -48,6 +50,8 @@ final class IncomingMessage {
         self.session = session
         self.number = number
         self.clearance = clearance
+        let isReading: Bool = publish.isRetained && publish.qos == .atMostOnce
+        receivedAt = isReading ? space.context.shard.clock.stampEvent() : nil
         (isUnique, isAnswered) = (publish.qos == .exactlyOnce, publish.qos > .atMostOnce)
         headers = Self.headers(of: publish, space.context)
         if publish.isRetained || publish.qos > .atMostOnce { headers.id = number }

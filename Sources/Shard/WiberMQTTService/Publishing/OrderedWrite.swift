@@ -12,6 +12,8 @@ final class OrderedWrite {
     /// The result for one message.
     enum Outcome {
         /// The sequence is right unless some messages of the batch are duplicates.
+        ///
+        /// It is 0 for a late reading, which the leader has skipped.
         case stored(sequence: UInt64, isWanted: Bool)
         /// The leader would take the message, apart from its condition.
         case conflict
@@ -47,7 +49,8 @@ final class OrderedWrite {
             switch result {
             case .success(let stored):
                 for offset in 0..<stored.count {
-                    let sequence: UInt64 = stored.last.rawValue &- UInt64(stored.count - 1 - offset)
+                    let last: UInt64 = stored.last.rawValue
+                    let sequence: UInt64 = last - min(last, UInt64(stored.count - 1 - offset))
                     let isWanted: Bool = !stored.unwanted.contains(offset)
                     _ = observer(sources[position], .stored(sequence: sequence, isWanted: isWanted))
                     position += 1

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberCluster
 import WiberFrontend
 import WiberMQTT
 import WiberReplica
@@ -170,6 +171,8 @@ final class PublishBurst {
         // No later reading would make up for the loss of a will or a deletion.
         copy.isDeferrable =
             message.publish.qos == .atMostOnce && order != .will && !copy.payload.isEmpty
+        // A leader of release 0.4 would store the time with the message.
+        if order != .will, context.meta.level >= .release05 { copy.receivedAt = message.receivedAt }
         add(copy, of: message, to: space.store.group(of: .retained))
     }
 

@@ -48,6 +48,8 @@ final class MQTTStore {
         var isPrivileged = false
         /// Whether no client waits for the message to be on disk.
         var isDeferrable = false
+        /// The time of receipt, if the message must not replace one that was stored since.
+        var receivedAt: Timestamp?
     }
 
     /// The time for which a deleted entry or a heartbeat stays visible to other nodes, in seconds.
@@ -281,6 +283,7 @@ final class MQTTStore {
                         var body = MessageBody(payload: payload)
                         if context.groups[slot].stores(subject) { body.subject = subject }
                         body.headers = headers
+                        body.eventTime = message.receivedAt
                         let ownID = id == nil ? nil : idBytes
                         if isInternal { body.internalID = ownID } else { body.id = ownID }
                         batch.append(body)

@@ -91,6 +91,9 @@ package final class NodeClock {
         logical.tick(at: isConfirmed ? estimate : logical.latest.hlc)
     }
 
+    /// Returns the time of a local event, which precedes all events that hear of it on other nodes.
+    package func stampEvent() -> Timestamp { isConfirmed ? tick().hlc : estimate }
+
     /// Merges the clocks of frames from another node.
     package func merge(received stamp: LogicalTime) {
         var stamp = stamp

@@ -115,8 +115,14 @@ final class Device {
 
     // MARK: Operations
 
-    func publish(on channel: MQTTChecker.Channel, padding: Int = 0, _ world: World) {
+    func publish(
+        on channel: MQTTChecker.Channel,
+        padding: Int = 0,
+        replacing earlier: MQTTChecker.Message? = nil,
+        _ world: World
+    ) {
         let message = world.checker.mqtt.willPublish(self, on: channel, padding: padding)
+        message.replaced = earlier
         let publish = Outgoing(packetID: nextID(), message: message)
         ask(packet(for: publish), world) { outgoing.append(publish) }
     }

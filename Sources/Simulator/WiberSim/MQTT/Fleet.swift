@@ -93,6 +93,7 @@ final class Fleet {
         let checker = world.checker.mqtt
         require("retained messages", world) { checker.wrongRetained(at: visitor) }
         checkDeferred(of: visitor, world)
+        holdUpReading(world)
         for device in devices where !device.profile.isPersistent {
             gone.insert(device.name)
             if device.hasLink { device.leave(world) }
@@ -139,6 +140,24 @@ final class Fleet {
             let isSolved = newest.wasSentAsRetained || hasLeft || term() != first
             return isSolved ? nil : "a new subscription has missed the retained \(newest.label)"
         }
+    }
+
+    /// Holds up a retained message with QoS 0, until a device on another node has replaced it.
+    private func holdUpReading(_ world: World) {
+        guard world.checker.level >= .release05, settle(world),
+            let leader = world.leader(of: MQTTChecker.retained),
+            let sensor = devices.first(where: { $0.node != leader }), let node = sensor.node,
+            let other = devices.first(where: { $0.node != node })
+        else { return }
+        // The sensor's node has the reading after this time, whatever the error of its clock.
+        let pause: UInt64 = 200_000_000 + 4 * world.settings.network.delay.upperBound
+        let end: UInt64 = world.now + 5 * pause
+        Stranding.stall(Stranding.links(between: node, leader, world), until: end, world)
+        let reading = sensor.report(world)
+        world.run(until: world.now + pause)
+        if other.mayPublish { other.publish(on: .state, replacing: reading, world) }
+        world.run(until: end + 5 * pause)
+        _ = settle(world)
     }
 
     private func publishEverywhere(_ world: World) {

@@ -27,11 +27,11 @@ final class Stranding {
             return nil
         }
         (self.device, self.leader, deadline) = (device, leader, world.now + Self.lengthMax)
-        links = world.network.links.filter { Set($0.ends.map(\.node)) == [node, leader] }
+        links = Self.links(between: node, leader, world)
         // A leader that leaves and returns has forgotten the tokens.
         let detour: [Step] = topic == MQTTChecker.retained ? [.leaderLeaves, .leaderReturns] : []
         steps = ([.write, .drop, .writeAgain] + detour + [.release])[...]
-        stall(until: deadline, world)
+        Self.stall(links, until: deadline, world)
     }
 
     /// Takes the next step if the one before has ended, and returns whether any is left.
@@ -51,7 +51,7 @@ final class Stranding {
             transfer(to: leader, world)
         case .release:
             guard world.leader(of: topic) == leader else { return true }
-            stall(until: world.now, world)
+            Self.stall(links, until: world.now, world)
         }
         steps.removeFirst()
         return true
@@ -70,7 +70,13 @@ final class Stranding {
         world.handle(leader, .admin(1 << 48, command))
     }
 
-    private func stall(until end: UInt64, _ world: World) {
+    /// Returns the connections between two machines.
+    static func links(between one: Int, _ other: Int, _ world: World) -> [Link] {
+        world.network.links.filter { Set($0.ends.map(\.node)) == [one, other] }
+    }
+
+    /// Holds up the bytes of some connections in both directions.
+    static func stall(_ links: [Link], until end: UInt64, _ world: World) {
         for link in links {
             link.stalledUntil = end
             world.at(end) { world in

@@ -7,8 +7,12 @@ import WiberShardContext
 struct DeferredRetainedTests {
     private static let topic = "$MQTT_rmsgs"
 
-    private func retained(_ harness: NodeHarness, at nodeIndex: Int) -> [String] {
-        let visitor = harness.device("visitor", at: nodeIndex).subscribe("power")
+    private func retained(
+        _ harness: NodeHarness,
+        on name: String = "power",
+        at nodeIndex: Int
+    ) -> [String] {
+        let visitor = harness.device("visitor", at: nodeIndex).subscribe(name)
         harness.run(for: .milliseconds(200))
         return visitor.payloads
     }
@@ -72,6 +76,68 @@ struct DeferredRetainedTests {
         other.publish("power", "acknowledged", retain: true)
         harness.run(for: .seconds(3))
         #expect(retained(harness, at: 2) == ["acknowledged"])
+    }
+
+    /// Connects a device to a follower and another to the leader, and cuts the follower off.
+    private func partition(_ harness: NodeHarness) throws -> (Device, other: Device, leader: Int) {
+        plug(harness).disconnect()
+        let leader = try #require(harness.leader(Self.topic))
+        let follower = (leader + 1) % 3
+        let (device, other) = (plug(harness, at: follower), harness.device("other", at: leader))
+        harness.isolate(follower)
+        return (device, other, leader)
+    }
+
+    @Test(arguments: ["acknowledged", ""], [false, true])
+    func `a late reading does not undo a later write`(value: String, isTransferred: Bool) throws {
+        let harness = NodeHarness.mqtt()
+        let (device, other, leader) = try partition(harness)
+        device.publish("power", "late", qos: 0, retain: true)
+        other.publish("power", value, retain: true)
+        // The message that stands for a deletion expires meanwhile.
+        harness.run(for: .seconds(3))
+        if isTransferred {
+            let next = (leader + 2) % 3
+            _ = harness.administer(at: next, .transfer(topic: Self.topic, node: "n\(next + 1)"))
+            #expect(harness.run { harness.leads(Self.topic, next) })
+        }
+        device.publish("energy", "behind it", qos: 0, retain: true)
+        harness.heal()
+        harness.run(for: .seconds(5))
+        #expect(retained(harness, on: "energy", at: leader) == ["behind it"])
+        #expect(retained(harness, at: leader) == (value.isEmpty ? [] : [value]))
+    }
+
+    @Test func `each waiting reading is judged by its own subject and time`() throws {
+        let harness = NodeHarness.mqtt()
+        let (device, other, leader) = try partition(harness)
+        for name in ["first", "energy", "power", "voltage", "mode"] {
+            device.publish(name, "1", "2", qos: 0, retain: true)
+        }
+        device.publish("mode", "", qos: 0, retain: true)
+        for name in ["power", "voltage", "mode"] {
+            other.publish(name, "acknowledged", retain: true)
+        }
+        harness.run(for: .seconds(1))
+        device.publish("voltage", "3", qos: 0, retain: true)
+        harness.heal()
+        harness.run(for: .seconds(5))
+        let values = ["energy", "power", "voltage", "mode"].map {
+            retained(harness, on: $0, at: leader)
+        }
+        #expect(values == [["2"], ["acknowledged"], ["3"], ["acknowledged"]])
+    }
+
+    @Test func `a reading replaces the earlier value of its own publisher`() throws {
+        let harness = NodeHarness.mqtt()
+        let (device, _, leader) = try partition(harness)
+        device.beginPublishing("power", "acknowledged", retain: true)
+        harness.run(for: .milliseconds(100))
+        device.beginPublishing("power", "reading", qos: 0, retain: true)
+        harness.run(for: .milliseconds(100))
+        harness.heal()
+        harness.run(for: .seconds(3))
+        #expect(retained(harness, at: leader) == ["reading"])
     }
 
     @Test func `large readings do not wait in memory`() throws {

@@ -45,6 +45,10 @@ final class MQTTChecker {
         var coreSenders: [String: Set<Int?>] = [:]
         /// The devices that had a confirmed end of their subscription before it was sent.
         var barred: Set<String> = []
+        /// The earlier message of another device, whose topic name this one has.
+        var replaced: Message?
+        /// Whether a message that replaces this one is acknowledged.
+        var isOutdated = false
 
         init(_ number: Int, of publisher: String, on channel: Channel, qos: UInt8, padding: Int) {
             self.number = number
@@ -55,7 +59,7 @@ final class MQTTChecker {
             text = "\(publisher) \(number) " + String(repeating: ".", count: padding)
         }
 
-        var topic: String { "\(channel.rawValue)/\(publisher)" }
+        var topic: String { replaced?.topic ?? "\(channel.rawValue)/\(publisher)" }
         var label: String { "\(isWill ? "will" : "message") \(number) on \(topic)" }
     }
 
@@ -224,6 +228,7 @@ final class MQTTChecker {
     func acknowledged(_ message: Message, _ world: World) {
         world.statistics.mqtt.publishes += 1
         message.isAccepted = true
+        message.replaced?.isOutdated = true
         var topics = [Self.queue] + (message.channel.isRetained ? [Self.retained] : [])
         if message.channel == .readings { topics.append(Channel.readings.rawValue) }
         for topic in topics {
@@ -268,6 +273,11 @@ final class MQTTChecker {
             message.latestBefore >= newest || message.isWill && !message.isAccepted,
             "fenced sessions",
             "\(topic) stores \(message.label) after message \(newest) was acknowledged"
+        )
+        world.checker.require(
+            !message.isOutdated,
+            "retained messages",
+            "\(topic) stores \(message.label) after a later value was acknowledged"
         )
         let isNew = message.holders.insert(topic).inserted
         world.checker.require(

@@ -10,6 +10,15 @@ public struct FinishedMessage: Sendable {
     public internal(set) var outcome: JobOutcome?
     /// The number of deliveries that were not handed back; 0 if the dispatcher does not know it.
     public internal(set) var attempts: UInt32 = 0
+    /// The duration of a job's last attempt, in nanoseconds; 0 if the dispatcher does not know it.
+    public internal(set) var runTime: UInt64 = 0
+}
+
+extension [FinishedMessage] {
+    /// Adds the duration of an attempt, if its answer has just finished the job.
+    mutating func note(runTime: UInt64, ofLast sequence: Sequence) {
+        if last?.sequence == sequence { self[count - 1].runTime = runTime }
+    }
 }
 
 extension FinishedMessage {

@@ -32,11 +32,13 @@ extension JobLeases {
         queue.jobs?.workers
             .noteAnswer(to: sequence, step.effect, isCurrent: isCurrent, from: worker, at: host.now)
         queue.jobs?.workers.noteEffect(step.effect, of: answer, to: sequence, at: host.now)
+        var runTime: UInt64 = 0
         if isCurrent, let jobs = queue.jobs {
-            jobs.runTimes.note(step.effect, on: job, queue, at: host.now)
+            runTime = jobs.runTimes.note(step.effect, on: job, queue, at: host.now)
         }
         if step.effect != .keep, let position = open(sequence, &queue, host) {
             perform(step.effect, answer, delivery, at: position, &queue, host)
+            queue.tracker.finished?.note(runTime: runTime, ofLast: sequence)
         }
         return step
     }

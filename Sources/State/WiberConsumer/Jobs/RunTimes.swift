@@ -11,14 +11,16 @@ struct RunTimes {
     var memoryBytes: Int { starts.count * 48 }
 
     /// Notes the effect that an answer to the current delivery of a job is about to have.
+    ///
+    /// - Returns: The time since the delivery in nanoseconds, or 0 if it is unknown.
     mutating func note(
         _ effect: JobMachine.Effect,
         on job: OpenMessage,
         _ queue: borrowing Dispatcher,
         at now: Instant
-    ) {
+    ) -> UInt64 {
         // Only the leader that has delivered a job knows its timestamp.
-        guard job.isLeased, job.time > .zero else { return }
+        guard job.isLeased, job.time > .zero else { return 0 }
         let elapsed = min(now.nanoseconds, queue.redelivery.policy.elapsed(of: job, at: now))
         var start = Instant(nanoseconds: now.nanoseconds - elapsed)
         if !starts.isEmpty, let known = starts.removeValue(forKey: job.sequence.rawValue),
@@ -34,6 +36,7 @@ struct RunTimes {
             prune(queue.tracker.progress.open)
         case .cancel, .timeOut, .release, .expire: break
         }
+        return now.since(start).nanoseconds
     }
 
     private mutating func prune(_ open: OpenMessages) {

@@ -20,6 +20,8 @@ extension JobQueue {
         case deadQueue = "dead_queue"
         /// The setting for ``JobQueue/deadSources``.
         case deadSources = "dead_sources"
+        /// The setting for ``JobQueue/history``.
+        case history
         /// The setting for ``JobQueue/isFIFO``.
         case fifo
         /// The setting for ``JobQueue/deduplicatesContent``.
@@ -29,9 +31,8 @@ extension JobQueue {
 
         /// The settings that an existing queue can change, of which the last three need `fifo`.
         public static let editable: [Self] = [
-            .deadMaxAge, .expireAfter, .delay, .pollWait, .deadQueue, .deadSources, .dedupScope,
-            .dedupContent,
-            .throughputLimit,
+            .deadMaxAge, .expireAfter, .delay, .pollWait, .deadQueue, .deadSources, .history,
+            .dedupScope, .dedupContent, .throughputLimit,
         ]
 
         /// The valid values, as a phrase that follows "use".
@@ -43,6 +44,7 @@ extension JobQueue {
             case .deadMaxAge, .expireAfter: "a duration from 1s on, or none"
             case .delay: "a duration such as 30s, from 1ms to 100 years, or none"
             case .pollWait: "a duration such as 20s, in whole milliseconds up to 2m, or none"
+            case .history: "a number of jobs from 0 to \(historyMax)"
             case .deadQueue: "the name of a queue, or none"
             case .deadSources: "all, none, or up to \(deadSourcesMax) names of queues with commas"
             }
@@ -64,11 +66,15 @@ extension JobQueue {
         case .deadQueue: deadQueue?.text ?? "none"
         case .deadSources:
             deadSources == [] ? "none" : deadSources?.map(\.text).joined(separator: ",") ?? "all"
+        case .history: "\(history)"
         case .fifo: "\(isFIFO)"
         case .dedupContent: "\(deduplicatesContent)"
         case .throughputLimit: throughputLimit.rawValue
         }
     }
+
+    /// Returns whether a request or a digest leaves a setting out, because version 0.4 lacks it.
+    public func omits(_ setting: Setting) -> Bool { setting == .history && history == 0 }
 
     /// Changes a setting, unless the text is invalid, and returns whether it is valid.
     public mutating func set(_ setting: Setting, to text: String) -> Bool {
@@ -101,6 +107,11 @@ extension JobQueue {
                 names.allSatisfy({ TopicConfiguration.isValidName($0.utf8) })
             else { return false }
             deadSources = text == "all" ? nil : text == "none" ? [] : names
+        case .history:
+            guard let count = text == "none" ? 0 : UInt32(text), count <= Self.historyMax else {
+                return false
+            }
+            history = count
         case .fifo:
             guard let flag = Bool(text) else { return false }
             isFIFO = flag

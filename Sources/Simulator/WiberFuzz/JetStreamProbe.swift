@@ -73,7 +73,9 @@ struct JetStreamProbe {
         case .keyInfo, .keyPause, .keyResume, .keyLimit: try check(KeyRequest.table)
         case .scheduleCreate: try check(ScheduleRequest.table)
         case .scheduleList: try check(ScheduleQuery.table)
-        case .queueInfo, .queuePurge, .schedulePause, .scheduleResume, .scheduleDelete: break
+        case .queueInfo, .queuePurge, .schedulePause, .scheduleResume, .scheduleDelete,
+            .scheduleRun:
+            break
         case .pull: checkPull()
         case .acknowledge:
             checkAcknowledgement()

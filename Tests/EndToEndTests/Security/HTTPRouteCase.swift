@@ -238,6 +238,7 @@ struct HTTPRouteCase {
         ),
         Self("POST /api/queues/{name}/schedules/{schedule}/pause", name: "mail"),
         Self("POST /api/queues/{name}/schedules/{schedule}/resume", name: "mail"),
+        Self("POST /api/queues/{name}/schedules/{schedule}/run", name: "mail"),
         Self("DELETE /api/queues/{name}/schedules/{schedule}", name: "mail"),
         Self("POST /api/queues/{name}/purge", name: "mail", body: #"{"key":"pin"}"#),
         Self("DELETE /api/queues/{name}", name: "mail"),

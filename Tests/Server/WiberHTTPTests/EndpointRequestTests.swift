@@ -13,6 +13,7 @@ struct EndpointRequestTests {
         ("GET /api/queues/{name}/keys", "", "CONSUMER.KEYS.mail.workers "),
         ("GET /api/queues/{name}/schedules", "", #"SCHEDULE.LIST.mail {"after":"b"}"#),
         ("DELETE /api/queues/{name}/schedules/{schedule}", "", "SCHEDULE.DELETE.mail.nightly "),
+        ("POST /api/queues/{name}/schedules/{schedule}/run", "", "SCHEDULE.RUN.mail.nightly "),
         (
             "POST /api/queues/{name}/moves/{id}/cancel", "{}",
             #"QUEUE.MOVE.CANCEL.mail {"id":"a b"}"#

@@ -20,6 +20,8 @@ public struct JobQueue: Equatable, Sendable {
     public static let delayMax: UInt64 = 100 * 31_557_600 * 1_000_000_000
     /// The longest ``pollWait``, in nanoseconds.
     public static let pollWaitMax: UInt64 = 120 * 1_000_000_000
+    /// The largest ``history``.
+    public static let historyMax: UInt32 = 1_000_000
     /// The most names in ``deadSources``, as in SQS.
     public static let deadSourcesMax = 10
     /// The name of a queue's only consumer.
@@ -51,6 +53,8 @@ public struct JobQueue: Equatable, Sendable {
     public var deadQueue: ByteString?
     /// The only queues that may name this one as their ``deadQueue``; `nil` for all.
     public var deadSources: [ByteString]?
+    /// The number of finished jobs whose ``JobRecord`` is kept; more than 0 needs feature level 2.
+    public var history: UInt32 = 0
     /// Whether the queue has the rules of a FIFO queue of SQS (docs/design/sqs.md#fifo-queues).
     public var isFIFO = false
     /// Whether an SQS send without a deduplication ID gets the SHA-256 of its body as that ID.

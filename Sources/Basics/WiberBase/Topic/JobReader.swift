@@ -38,7 +38,7 @@ public struct JobReader: Sendable {
     /// These are the job's ``JobIdentity/indexName`` or ``JobIdentity/deadIndexName``, and for a
     /// ready job with a key its ``listName(of:key:)``.
     /// A dead job also has the alias of its ``DeadReceipt``.
-    /// An unfinished run has its schedule's ``ScheduledRun/listName(of:)``.
+    /// A run has its schedule's ``ScheduledRun/listName(of:)`` or ``ScheduledRun/deadListName(of:)``.
     /// A result and a ``JobRecord`` have only the ``JobIdentity/resultName``.
     public func forEachAlias(of body: MessageBody, _ use: (UnsafeRawBufferPointer) -> Void) {
         guard let id = Self.id(of: body) else {
@@ -48,7 +48,7 @@ public struct JobReader: Sendable {
         withKey(of: body) { key in
             JobIdentity.withName(key: key, id: id, isDead: body.jobForm == .dead, use)
             if body.jobForm == .dead { DeadReceipt.withAlias(of: body, use) }
-            ScheduledRun.withListName(of: body, id: id, isUUID: queue.usesUUIDs, use)
+            ScheduledRun.withListName(of: body, id: id, in: queue, use)
             guard !key.isEmpty, body.jobForm == nil else { return }
             withUnsafeTemporaryAllocation(byteCount: key.count + 1, alignment: 1) { name in
                 name[0] = Self.dot

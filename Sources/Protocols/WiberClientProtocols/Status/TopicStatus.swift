@@ -93,6 +93,7 @@ public struct TopicStatus: Sendable {
                 if let names = queue.deadSources {
                     json.array("dead_sources", names) { $0.string($1) }
                 }
+                if queue.history > 0 { json.field("history", UInt64(queue.history)) }
                 guard queue.isFIFO else { return }
                 json.field("fifo", true)
                 json.field("dedup_content", queue.deduplicatesContent)

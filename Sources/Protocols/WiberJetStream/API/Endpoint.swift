@@ -15,7 +15,7 @@ public enum Endpoint: Sendable, CaseIterable {
     case queueInfo, queuePurge, queueWorkers
     case moveStart, moveList, moveCancel
     case keyInfo, keyPause, keyResume, keyLimit
-    case scheduleCreate, scheduleList, schedulePause, scheduleResume, scheduleDelete
+    case scheduleCreate, scheduleList, schedulePause, scheduleResume, scheduleDelete, scheduleRun
 
     /// The node that carries out a request.
     public enum Performer: Sendable {
@@ -212,6 +212,7 @@ public enum Endpoint: Sendable, CaseIterable {
             Row("SCHEDULE.RESUME", .consumer, .leader, .admin, "schedule_resume").ofQueue
         case .scheduleDelete:
             Row("SCHEDULE.DELETE", .consumer, .leader, .admin, "schedule_delete").ofQueue
+        case .scheduleRun: Row("SCHEDULE.RUN", .consumer, .leader, .admin, "schedule_run").ofQueue
         case .snapshotAck: Row("SNAPSHOT.ACK", .streamAndMore, .replica, .transfer, "")
         case .restoreChunk: Row("SNAPSHOT.RESTORE", .consumer, .entryNode, .transfer, "")
         }

@@ -47,6 +47,7 @@ package struct EditCondition: Equatable {
         let plan = QueuePlan(topic: topic, consumer: JSONObject())
         var texts = QueueSetting.all.compactMap { setting -> ByteString? in
             switch setting.storage {
+            case .queue(let row) where (topic.stream.queue ?? JobQueue()).omits(row): nil
             case .topic, .queue: ByteString(plan.text(of: setting))
             case .consumer, .special: nil
             }

@@ -1,6 +1,6 @@
 /// The payload of `JOB.LIST`, whose subject may have a key.
 public struct JobQuery: Equatable, Sendable {
-    /// The state to list; `running` includes `canceling`, and finished jobs have no list.
+    /// The state to list; `running` includes `canceling`.
     public var state = JobState.waiting
     /// The ``JobPage/next`` of the previous page, or 0.
     public var from: UInt64 = 0
@@ -29,12 +29,18 @@ public struct JobQuery: Equatable, Sendable {
 
 /// The response to `JOB.LIST`.
 public struct JobPage: Equatable, Sendable {
-    /// The jobs, oldest first; a page can be short although more follow.
+    /// The jobs, oldest first, but in a list of done or canceled jobs newest first.
+    ///
+    /// A page can be short or empty although more follow.
     public var jobs: [JobStatus] = []
     /// The position of the next page; 0 if this is the last one.
     public var next: UInt64 = 0
     /// Among the results of a workflow, the number of its jobs that no page has, in any step.
     public var missing: UInt64 = 0
+    /// In a list of done or canceled jobs, the queue's setting `history`.
+    ///
+    /// If it is 0, the list has only the jobs of workflows.
+    public var history: UInt64 = 0
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -44,6 +50,7 @@ public struct JobPage: Equatable, Sendable {
             Field("jobs", \.jobs, .list(.object(JobStatus.table)), .always),
             Field("next", \.next, .unsigned),
             Field("missing", \.missing, .unsigned),
+            Field("history", \.history, .unsigned),
         ]
     )
 

@@ -27,6 +27,9 @@ public enum JobState: String, CaseIterable, Sendable {
     /// Whether a request that waits for a job's end is answered in this state.
     public var isFinal: Bool { [.dead, .done, .canceled, .unknown].contains(self) }
 
+    /// Whether a job in this state has left its queue, which at most keeps a record of it.
+    public var isFinished: Bool { self == .done || self == .canceled }
+
     static let kind = FieldKind<Self>.choice(among: allCases.map { ($0.rawValue, $0) })
         .named("JobDocumentState")
 }

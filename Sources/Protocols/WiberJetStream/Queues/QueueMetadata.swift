@@ -8,6 +8,7 @@ package enum QueueMetadata {
     package static let markKey: ByteString = "wiber.queue"
 
     static let deadMaxAgeKey: ByteString = key(of: JobQueue.Setting.deadMaxAge.rawValue)
+    static let historyKey: ByteString = key(of: JobQueue.Setting.history.rawValue)
 
     private static func key(of name: String) -> ByteString { "\(markKey).\(name)" }
 
@@ -20,7 +21,7 @@ package enum QueueMetadata {
     static func write(_ queue: JobQueue?, into metadata: inout [ByteString: ByteString]) {
         guard let queue else { return }
         metadata[markKey] = "jobs"
-        for (name, text) in queue.texts { metadata[key(of: name)] = ByteString(text) }
+        for (name, text) in queue.statedTexts { metadata[key(of: name)] = ByteString(text) }
     }
 
     /// Removes the keys from a request's metadata; an omitted key keeps its value.
@@ -47,6 +48,11 @@ extension JobQueue {
     /// The names and the values of all settings, as people write them.
     package var texts: [(name: String, text: String)] {
         [("key", keyText)] + Setting.allCases.map { ($0.rawValue, text(of: $0)) }
+    }
+
+    /// The ``texts`` that a request to create the queue has.
+    package var statedTexts: [(name: String, text: String)] {
+        texts.filter { Setting(rawValue: $0.name).map(omits) != true }
     }
 
     /// Changes the settings for whose names `given` returns a text.

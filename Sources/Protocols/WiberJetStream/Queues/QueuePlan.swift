@@ -143,6 +143,10 @@ package struct QueuePlan: Sendable {
         if endpoint == .streamUpdate, topic.placement.spread == nil {
             stream.metadata["wiber.spread"] = "none"
         }
+        // An update keeps the value of a key that it omits.
+        if endpoint == .streamUpdate, old?.queue.history != queue.history {
+            stream.metadata[QueueMetadata.historyKey] = ByteString(queue.text(of: .history))
+        }
         return Request(
             endpoint: endpoint,
             subject: endpoint.path(topic.name),

@@ -108,6 +108,11 @@ package struct QueueSetting: Sendable {
             "The queues that may name this one as their dead_queue, all or none. (default: all)"
         ),
         Self(
+            "history",
+            "n",
+            "List this many of the last finished jobs, up to a million. (default: 0)"
+        ),
+        Self(
             "ids",
             "publisher|uuid",
             "Let publishers choose the IDs of jobs, or give each job a UUID. (default: publisher)"

@@ -53,6 +53,10 @@ public struct ScheduleInfo: Equatable, Sendable {
     public var skippedRuns: UInt64 = 0
     /// The time of the last such run.
     public var lastSkipped: Timestamp?
+    /// In a list, the last runs in any state, newest first, without their errors and results.
+    ///
+    /// A ``ScheduleRecord`` does not store them.
+    public var lastRuns: [JobStatus] = []
     /// The zone's offset from UTC with which ``nextRun`` was planned, in seconds.
     ///
     /// Only a ``ScheduleRecord`` stores it, and only for a schedule with a zone.
@@ -74,6 +78,7 @@ public struct ScheduleInfo: Equatable, Sendable {
             Field("last_missed", \.lastMissed, .optional(.time)),
             Field("skipped_runs", \.skippedRuns, .unsigned, .always),
             Field("last_skipped", \.lastSkipped, .optional(.time)),
+            Field("last_runs", \.lastRuns, .list(.object(JobStatus.table))),
         ]
     )
 
@@ -87,6 +92,8 @@ public struct ScheduleQuery: Equatable, Sendable {
     public var after = ""
     /// For the check of a plan, the length of a schedule for which the queue needs space; or 0.
     public var plannedLength: UInt64 = 0
+    /// Whether the schedules come without their ``ScheduleInfo/lastRuns``, which cost reads.
+    public var isBrief: Bool = false
 
     /// The fields in JSON.
     public static let table = FieldTable(
@@ -94,8 +101,16 @@ public struct ScheduleQuery: Equatable, Sendable {
         [
             Field("after", \.after, .text),
             Field("wiber_planned_length", \.plannedLength, .unsigned),
+            Field("brief", \.isBrief, .flag),
         ]
     )
+
+    /// The query for the first page of schedules without their runs.
+    public static var brief: ScheduleQuery {
+        var query = ScheduleQuery()
+        query.isBrief = true
+        return query
+    }
 
     /// Creates a value with the defaults.
     public init() {}

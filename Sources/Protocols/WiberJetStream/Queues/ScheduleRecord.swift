@@ -41,6 +41,7 @@ public struct ScheduleRecord: Equatable, Sendable {
         guard let subject = body.subject, body.jobForm == .schedule else { return nil }
         let isShort = body.payload.count <= Self.lengthMax
         self = (isShort ? try? Self.table.decode(Array(body.payload)) : nil) ?? ScheduleRecord()
+        schedule.lastRuns = []
         schedule.name = String(decoding: JobForm.schedule.name(in: subject), as: UTF8.self)
     }
 

@@ -190,7 +190,7 @@ package struct Plan {
             first.changes(fromBucket: false).write(into: &json)
             if let queue = first.topic.stream.queue {
                 json.object("queue") { json in
-                    for (name, text) in queue.texts { json.field(name, text) }
+                    for (name, text) in queue.statedTexts { json.field(name, text) }
                 }
             }
             if let mirror = topic.stream.copying.mirror {

@@ -25,6 +25,7 @@ extension TopicConfiguration {
             if queue["dead_sources"] != nil {
                 stream.queue?.deadSources = queue.texts("dead_sources").map { ByteString($0) }
             }
+            stream.queue?.history = UInt32(clamping: queue.number("history") ?? 0)
             stream.queue?.usesUUIDs = queue.text("ids") == "uuid"
             if queue.text("dedup_scope") == "queue" { stream.queue?.dedupScope = .queue }
             stream.queue?.isFIFO = queue.flag("fifo") == true

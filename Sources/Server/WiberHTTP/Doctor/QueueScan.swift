@@ -84,7 +84,7 @@ struct QueueScan: Sendable {
             queue.lastTask = try MoveTasks.table.decode(try await call(.moveList).bytes).tasks.first
         }
         guard queue.info?.schedules != 0 else { return queue }
-        var query = ScheduleQuery()
+        var query: ScheduleQuery = .brief
         repeat {
             let reply = try await call(.scheduleList, ScheduleQuery.table.encode(query))
             let page = try SchedulePage.table.decode(reply.bytes)

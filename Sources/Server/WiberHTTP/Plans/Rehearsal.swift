@@ -140,7 +140,7 @@ final class Rehearsal: Sendable {
     /// Asks a queue's leader for its schedules, unless the copy has them.
     private func loadSchedules(of queue: String) async throws {
         guard state.withLock({ $0.lacksSchedules(of: ByteString(queue)) }) else { return }
-        var (found, query) = (PlannedState.Schedules(), ScheduleQuery())
+        var (found, query) = (PlannedState.Schedules(), ScheduleQuery.brief)
         repeat {
             let page = try SchedulePage.table.decode(await list(query, in: queue).bytes)
             for schedule in page.schedules { found.settings[schedule.name] = schedule.settings }

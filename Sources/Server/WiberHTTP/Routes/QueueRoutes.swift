@@ -297,7 +297,9 @@ struct QueueRoutes: Sendable {
     private static func query(_ call: APICall<NoBody>) throws(APIFailure) -> JobQuery {
         var query = JobQuery()
         guard let state = JobState(rawValue: call.query("state") ?? query.state.rawValue) else {
-            let text = "Invalid `state`: use delayed, waiting, running, retrying or dead."
+            let text =
+                "Invalid `state`: use blocked, delayed, waiting, running, retrying, dead, done or"
+                + " canceled."
             throw APIFailure(.badArguments, text)
         }
         guard let from = UInt64(call.query("from") ?? "0"),

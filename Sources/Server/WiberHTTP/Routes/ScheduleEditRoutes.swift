@@ -32,7 +32,7 @@ struct ScheduleEditRoutes: Sendable {
         in queue: String,
         _ server: ConsumerClient
     ) async throws -> ScheduleRequest {
-        var query = ScheduleQuery()
+        var query: ScheduleQuery = .brief
         repeat {
             let payload = ScheduleQuery.table.encode(query)
             let list = ConsumerRequest(.scheduleList, topic: queue, consumer: nil, payload: payload)

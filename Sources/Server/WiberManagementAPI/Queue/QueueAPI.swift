@@ -134,8 +134,11 @@ package struct QueueAPI: Sendable {
         query: [
             RouteParameter(
                 "state",
-                .choice(["delayed", "waiting", "running", "retrying", "dead"]),
-                "The state, which is `waiting` by default."
+                .choice([
+                    "blocked", "delayed", "waiting", "running", "retrying", "dead", "done",
+                    "canceled",
+                ]),
+                "The state, which is `waiting` by default. Finished jobs come newest first."
             ),
             RouteParameter("key", .text, "Lists only the jobs of this key."),
             RouteParameter("from", .unsigned, "The `next` of the last page."),

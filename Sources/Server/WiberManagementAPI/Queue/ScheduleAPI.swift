@@ -5,7 +5,7 @@ package struct ScheduleAPI: Sendable {
     package let list = Route<NoBody, SchedulePage>(
         .get,
         "/api/queues/{name}/schedules",
-        "Lists a queue's schedules.",
+        "Lists a queue's schedules, with their last runs.",
         access: .readAccount,
         endpoint: .scheduleList,
         reply: SchedulePage.table,
@@ -41,6 +41,14 @@ package struct ScheduleAPI: Sendable {
         access: .manage,
         endpoint: .scheduleResume,
         reply: ScheduleInfo.table
+    )
+    package let run = Route<EmptyRequest, JobStatus>(
+        .post,
+        "/api/queues/{name}/schedules/{schedule}/run",
+        "Adds a run of a schedule now, and returns its job.",
+        access: .manage,
+        endpoint: .scheduleRun,
+        reply: JobStatus.table
     )
     package let delete = Route<NoBody, ScheduleInfo>(
         .delete,

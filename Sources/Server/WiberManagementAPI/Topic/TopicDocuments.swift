@@ -129,6 +129,8 @@ package struct TopicQueueSettings: Document {
     package let deadQueue: String?
     /// The only queues that may name this one as their `dead_queue`; `nil` for all.
     package let deadSources: [String]?
+    /// The number of finished jobs that the queue lists; `nil` for none.
+    package let history: UInt64?
     /// `true` for a FIFO queue of SQS, which alone has the next two fields.
     package let fifo: Bool?
     /// Whether an SQS message without an ID is deduplicated by its body.

@@ -313,6 +313,13 @@ extension QueueCall<ScheduleInfo> {
     }
 }
 
+extension QueueCall<JobStatus> {
+    /// Adds a run of a schedule now.
+    package static func run(ofSchedule name: String, in queue: String) throws -> Self {
+        try Self(.scheduleRun, queue, name, noun: "schedule name", JobStatus.table)
+    }
+}
+
 extension QueueCall<SchedulePage> {
     /// Asks for the page of schedules after a position.
     package static func schedules(after position: String, in queue: String) throws -> Self {

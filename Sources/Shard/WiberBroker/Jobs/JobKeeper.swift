@@ -15,6 +15,7 @@ package struct JobKeeper {
     package let dependencies: JobDependencies
     package let workflows: WorkflowRunner
     private let workflowExpiry: WorkflowExpiry
+    private let recordExpiry: RecordExpiry
     let forwarder: DeadJobForwarder
     let repair: JobRepair
     let expiry: DeadJobExpiry
@@ -48,12 +49,13 @@ package struct JobKeeper {
         dependencies = admission.rewriter.dependencies
         workflows = WorkflowRunner(lower, admission, mover, store, outcomes)
         workflowExpiry = WorkflowExpiry(lower, admission, outcomes, retention)
+        recordExpiry = RecordExpiry(lower, admission, store)
     }
 
     /// The components with state for each topic.
     var components: [any TopicComponent] {
         [repair, expiry, resultExpiry, moveTasks, courier, taskRunner, forwarder, departures]
-            + [dependencies, workflows, workflowExpiry]
+            + [dependencies, workflows, workflowExpiry, recordExpiry]
     }
 
     var metrics: [Metric] { courier.metrics + departures.metrics + [discarder.metric] }
@@ -66,6 +68,7 @@ package struct JobKeeper {
             workflows.advance(slot)
             workflowExpiry.advance(slot)
         }
+        recordExpiry.advance(slot)
         forwarder.advance(slot)
         courier.advance(slot)
         taskRunner.advance(slot)

@@ -44,7 +44,14 @@ package final class JobOutcomes {
         let first: Timestamp =
             consumerLog.appendedPositions(slot)[FirstDeathMark.key]?.lastTime ?? Timestamp(.max)
         let silent: Range<Timestamp> = min(windowStart(slot), first)..<first
-        return EndedJob.Rule(reader, shard.digester, namesJobs: namesJobs, silentDeaths: silent)
+        var rule = EndedJob.Rule(reader, shard.digester, namesJobs: namesJobs, silentDeaths: silent)
+        guard namesJobs else { return rule }
+        // The reader may be older than the last edit of the queue.
+        rule.keepsHistory = groups.withSettings(slot) {
+            ($0.stream.queue?.history ?? $0.storedSettings?.stream.queue?.history ?? 0) > 0
+        }
+        rule.keepsRuns = groups.withTopic(slot) { $0.forms.schedules.count > 0 }
+        return rule
     }
 
     // MARK: Ends without remnants

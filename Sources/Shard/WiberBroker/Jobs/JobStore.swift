@@ -123,13 +123,21 @@ package final class JobStore {
             && !groups.withTopic(slot) { $0.tail.isFenced }
     }
 
-    /// Returns the jobs for one entry, without the results for which the account has no space.
+    /// Returns the jobs for one entry, without the results and records that the account cannot hold.
     private func firstEntry(
         of jobs: ArraySlice<EndedJob>,
         _ slot: GroupSlot
     ) -> ArraySlice<EndedJob> {
         var part = jobs.prefix(EndedJob.countMax)
         var (count, bytes) = (0, 0)
+        func hasSpace(for length: Int) -> Bool {
+            admission.hasSpace(
+                forMessages: count + 1,
+                length: bytes + length,
+                within: admission.quotas.allowance(slot),
+                slot
+            )
+        }
         for index in part.indices {
             var length: Int = part[index].keptLengthMax
             guard length > 0 else { continue }
@@ -137,15 +145,11 @@ package final class JobStore {
             if index > part.startIndex, bytes + length > EndedJob.resultBytesMax {
                 return part[..<index]
             }
-            let hasSpace = admission.hasSpace(
-                forMessages: count + 1,
-                length: bytes + length,
-                within: admission.quotas.allowance(slot),
-                slot
-            )
             if Mutant.resultNotLogged.isOn { part[index].result = nil }
-            if !hasSpace {
-                part[index].keepOnlyOutcome()
+            if !hasSpace(for: length) {
+                // A large result must not take a small record with it.
+                part[index].result = nil
+                if !hasSpace(for: part[index].keptLengthMax) { part[index].keepOnlyOutcome() }
                 length = part[index].keptLengthMax
             }
             if length > 0 { count += 1 }
@@ -251,7 +255,7 @@ package final class JobStore {
         return true
     }
 
-    /// Logs the removal of results, or returns `false` if the log takes no entries now.
+    /// Logs the removal of results or records, or returns `false` if the log takes no entries now.
     package func remove(results: ArraySlice<Sequence>, _ slot: GroupSlot) -> Bool {
         guard consumerLog.mayAppend(slot) else { return false }
         shard.work.charge(steps: 2 * results.count)

@@ -15,6 +15,8 @@ package final class NamedSchedules: TopicComponent {
     package enum Change {
         case create(ScheduleRequest)
         case pause, resume, delete
+        /// Adds a run now, which the response has as the schedule's only last run.
+        case run
     }
 
     /// A request to the leader of a job queue.
@@ -40,6 +42,15 @@ package final class NamedSchedules: TopicComponent {
         /// The end of the messages that the response reflects, once it is decided.
         var end: Sequence?
         var removed: Sequence?
+        /// For a deletion, the search for the records of the schedule's runs, and its results.
+        var recordScan: SubjectScan?
+        var records: [(sequence: Sequence, length: UInt32)] = []
+
+        /// The error for a timeout or for a change of leader; a repeated run would add a second job.
+        var interruption: APIError {
+            guard end != nil, case .change(_, .run, _) = request else { return .unavailable }
+            return .outcomeUnknown
+        }
 
         init(_ request: Request, deadline: Instant, _ completion: @escaping Completion) {
             self.request = request
@@ -69,7 +80,7 @@ package final class NamedSchedules: TopicComponent {
     private let groups: GroupTable
     private let consumerLog: ConsumerLog
     private let topics: TopicWriter
-    private let admission: PublishAdmission
+    private let scanner: IndexScanner
     private let writer: ScheduleWriter
     private var sessions: [GroupSlot: Session] = [:]
     /// The latest time since the last replanning, in seconds, of each topic that is far ahead.
@@ -87,7 +98,7 @@ package final class NamedSchedules: TopicComponent {
         groups = lower.replicas.groups
         topics = lower.topics
         self.consumerLog = consumerLog
-        self.admission = admission
+        scanner = IndexScanner(lower, admission)
         writer = ScheduleWriter(lower, consumerLog, admission, retention)
     }
 
@@ -203,7 +214,7 @@ package final class NamedSchedules: TopicComponent {
         while sessions[slot] === session, let call = session.calls.first {
             let result: Result<SchedulePage, APIError>
             do throws(APIError) {
-                guard shard.now < call.deadline else { throw .unavailable }
+                guard shard.now < call.deadline else { throw call.interruption }
                 guard try advance(call, session, slot) else { return groups.retryLater(slot) }
                 result = .success(call.page)
             } catch {
@@ -241,8 +252,10 @@ package final class NamedSchedules: TopicComponent {
                     guard old != nil else { return false }
                 }
                 if let refusal = check(old?.info.settings) { throw refusal }
+                if case .delete = change, !findRecords(of: name, call, slot) { return false }
                 guard let info = try perform(change, name, old, session, slot) else { return false }
                 if case .delete = change { call.removed = old?.sequence }
+                for (sequence, length) in call.records { remove(sequence, length: length, slot) }
                 call.page.schedules = [info]
             }
             call.end = groups.withTopic(slot) { $0.admittedNextSequence }
@@ -256,28 +269,31 @@ package final class NamedSchedules: TopicComponent {
     /// Continues to look up the schedules in the subject index, and returns whether all are known.
     private func findNames(_ session: Session, _ slot: GroupSlot) -> Bool {
         if session.scan.isDone { return true }
-        groups.askForIndex(slot)
-        guard admission.prepareIndex(slot), session.scan.pendingRead?.hasEnded != false,
-            groups.withTopic(slot, { $0.appliedNextSequence }) >= session.start,
+        guard groups.withTopic(slot, { $0.appliedNextSequence }) >= session.start,
             !consumerLog.awaitsJobRepair(slot)
         else { return false }
         var found: [(name: ByteString, sequence: Sequence)] = []
-        let steps = groups.withTopic(slot) { topic in
-            session.scan.advance(in: topic, .zero..<session.start) { messages in
-                let name = ByteString(bytes: JobForm.schedule.name(in: messages.subject))
-                messages.forEachSequence { found.append((name, $0)) }
-            }
+        let isDone: Bool = scanner.advance(&session.scan, in: .zero..<session.start, slot) {
+            messages in
+            let name = ByteString(bytes: JobForm.schedule.name(in: messages.subject))
+            messages.forEachSequence { found.append((name, $0)) }
         }
-        shard.work.charge(steps: steps)
         // Only a forged backup can exceed the limit.
         for (name, sequence) in found where session.sequences.count < 2 * ScheduleRequest.countMax {
             guard groups.withTopic(slot, { $0.isLive(sequence) }) else { continue }
             session.sequences[name] = sequence
         }
-        session.scan.pendingRead?.onEnd = { [groups, weak session] in
-            if session != nil { groups.markDirty(slot) }
+        return isDone
+    }
+
+    /// Continues to look up the records of runs, which a new schedule with the name must not show.
+    private func findRecords(of name: String, _ call: Call, _ slot: GroupSlot) -> Bool {
+        var scan: SubjectScan =
+            call.recordScan.take() ?? SubjectScan(literal: JobForm.run.subject(name.utf8))
+        defer { call.recordScan = scan }
+        return scanner.advance(&scan, in: .zero..<Sequence(.max), slot) { records in
+            records.forEachRow { call.records.append(($0, $1)) }
         }
-        return session.scan.isDone
     }
 
     private func remove(_ sequence: Sequence, length: UInt32, _ slot: GroupSlot) {
@@ -318,6 +334,10 @@ package final class NamedSchedules: TopicComponent {
             remove(old.sequence, length: UInt32(clamping: old.length), slot)
             session.sequences[ByteString(name)] = nil
             return old.info
+        }
+        if case .run = change {
+            guard let old else { throw .noSchedule(name) }
+            return try writer.runNow(old.info, slot)
         }
         guard writer.mayWrite(slot) else { return nil }
         // A new leader may not have loaded its timers, and the change must not swallow a due run.
@@ -361,7 +381,7 @@ package final class NamedSchedules: TopicComponent {
             new.isPaused = true
             new.nextRun = nil
         case .resume where old != nil: new.isPaused = false
-        case .pause, .resume, .delete: throw .noSchedule(name)
+        case .pause, .resume, .delete, .run: throw .noSchedule(name)
         }
         if !new.isPaused, new.nextRun == nil {
             let times = try writer.check(new.settings, slot)
@@ -378,7 +398,7 @@ package final class NamedSchedules: TopicComponent {
     package func reset(_ slot: GroupSlot) {
         if !replannedAt.isEmpty { replannedAt[slot] = nil }
         guard !sessions.isEmpty, let session = sessions.removeValue(forKey: slot) else { return }
-        for call in session.calls { call.completion(.failure(.unavailable)) }
+        for call in session.calls { call.completion(.failure(call.interruption)) }
     }
 
     var metrics: [Metric] {

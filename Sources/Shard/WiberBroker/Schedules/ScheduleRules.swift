@@ -39,7 +39,7 @@ package struct ScheduleRules {
             )
         }
         guard new.payload.utf8.count <= old?.payload.utf8.count ?? -1 || hasSpace() else {
-            throw .schedule("The queue or its account is full. Raise its limit, or remove jobs.")
+            throw .fullQueue
         }
     }
 
@@ -89,5 +89,20 @@ package struct ScheduleRules {
                     + " if JSON must escape most of them."
             )
         }
+    }
+}
+
+extension APIError {
+    static let fullQueue: APIError = .schedule(
+        "The queue or its account is full. Raise its limit, or remove jobs."
+    )
+
+    static func overlappingRun(of name: String) -> APIError {
+        APIError(
+            409,
+            10_003,
+            "Schedule '\(name)' skips overlapping runs, and an earlier run is unfinished. Wait for"
+                + " that job, or cancel it."
+        )
     }
 }

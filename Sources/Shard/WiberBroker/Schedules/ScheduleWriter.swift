@@ -138,6 +138,49 @@ struct ScheduleWriter {
         return store(info, replacing: old, run: run, slot)
     }
 
+    /// Adds a run beside the schedule's times, or returns `nil` to wait.
+    ///
+    /// The schedule's message stays as it is.
+    ///
+    /// - Returns: The schedule, with the new job as its only last run.
+    func runNow(_ info: ScheduleInfo, _ slot: GroupSlot) throws(APIError) -> ScheduleInfo? {
+        guard disk.fullDisk == nil else {
+            throw .schedule("Cannot add a run, because a disk is full. Free some space first.")
+        }
+        guard mayWrite(slot) else { return nil }
+        let (settings, account): (ScheduleRequest, AccountName) = (
+            info.settings, groups[slot].account
+        )
+        try rules(slot).checkMessage(settings)
+        if settings.overlap == "skip" {
+            guard let wouldOverlap = hasUnfinishedRun(info.name, slot) else { return nil }
+            if wouldOverlap { throw .overlappingRun(of: info.name) }
+        }
+        guard hasSpace(for: settings, slot) else { throw .fullQueue }
+        guard !shard.ownWrites.isOverRate(.request, in: account) else { throw .overRate }
+        admission.commits.finishChunk(slot)
+        let time: Timestamp = clocks.messageTime(slot)
+        let (next, created): (Sequence, Timestamp) = groups.withTopic(slot) {
+            ($0.admittedNextSequence, $0.nextTime(at: time))
+        }
+        var job = JobStatus()
+        job.id =
+            uuid(arriving: time, slot) ?? ScheduledRun.id(schedule: info.name, requestedAt: next)
+        guard let (_, length) = append(message(of: info, run: time, id: job.id), at: time, slot)
+        else { return nil }
+        shard.ownWrites.note(length, by: .request, for: account)
+        groups.markDirty(slot)
+        job.key = Array(settings.subject.utf8).withUnsafeBytes { subject in
+            groups.withSettings(slot) { JobReader($0)?.key(in: subject) }
+                .map { ByteString(bytes: $0).text } ?? ""
+        }
+        (job.state, job.subject, job.attempts) = (.waiting, settings.subject, 0)
+        (job.created, job.stored) = (created, created)
+        var answer: ScheduleInfo = info
+        answer.lastRuns = [job]
+        return answer
+    }
+
     /// Puts a schedule, its run and the removal of its old message into one log entry.
     ///
     /// - Precondition: ``mayWrite(_:)``.
@@ -151,7 +194,9 @@ struct ScheduleWriter {
         admission.commits.finishChunk(slot)  // An empty chunk has space for both messages.
         let time = clocks.messageTime(slot)
         if let run {
-            let id = id(of: run, of: info, arriving: time, slot)
+            let id: String =
+                uuid(arriving: time, slot)
+                ?? ScheduledRun.id(schedule: info.name, time: run.wholeSeconds)
             guard append(message(of: info, run: run, id: id), at: time, slot) != nil else {
                 return nil
             }
@@ -173,16 +218,9 @@ struct ScheduleWriter {
         return Stored(info: info, sequence: sequence, length: length)
     }
 
-    /// Returns the job ID of a run that is the topic's next message.
-    private func id(
-        of run: Timestamp,
-        of info: ScheduleInfo,
-        arriving time: Timestamp,
-        _ slot: GroupSlot
-    ) -> String {
-        guard let source = groups.withSettings(slot, { JobUUID.Source($0) }) else {
-            return ScheduledRun.id(schedule: info.name, time: run.wholeSeconds)
-        }
+    /// Returns the job ID of the topic's next message, if the queue gives its jobs UUIDs.
+    private func uuid(arriving time: Timestamp, _ slot: GroupSlot) -> String? {
+        guard let source = groups.withSettings(slot, { JobUUID.Source($0) }) else { return nil }
         let created = groups.withTopic(slot) { $0.nextTime(at: time) }
         return String(decoding: JobUUID(created: created, in: source).text, as: UTF8.self)
     }

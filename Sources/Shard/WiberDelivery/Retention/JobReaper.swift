@@ -1,5 +1,6 @@
 import WiberBase
 import WiberBroker
+import WiberConsumer
 import WiberReplica
 import WiberShardContext
 import WiberTopic
@@ -13,6 +14,7 @@ final class JobReaper {
         let sequence: Sequence
         let outcome: JobOutcome
         let attempts: UInt32
+        let runTime: UInt64
 
         static func < (left: Self, right: Self) -> Bool { left.sequence < right.sequence }
     }
@@ -40,8 +42,15 @@ final class JobReaper {
 
     var isIdle: Bool { unread.isEmpty && unlogged.isEmpty }
 
-    func add(_ sequence: Sequence, _ outcome: JobOutcome, attempts: UInt32) {
-        unread.insert(Entry(sequence: sequence, outcome: outcome, attempts: attempts))
+    func add(_ job: FinishedMessage, as outcome: JobOutcome) {
+        unread.insert(
+            Entry(
+                sequence: job.sequence,
+                outcome: outcome,
+                attempts: job.attempts,
+                runTime: job.runTime
+            )
+        )
     }
 
     /// Logs the ends of all jobs, or returns `false` and wakes `owner` later.
@@ -99,6 +108,7 @@ final class JobReaper {
             return context.lower.broker.purger.remove(message.sequence, length: length, slot)
         }
         ended.summary.attempts = UInt64(entry.attempts)
+        ended.runTime = entry.runTime
         if outcome == .done, let result = notes.result(of: message.sequence) {
             ended.add(result: result.value, releases: result.releases, of: message, reader)
         }

@@ -87,7 +87,7 @@ final class Reaper: Routine {
         for message in messages where mayRemove(message.sequence) {
             jobs?.notes.forgetReport(on: message.sequence)
             if let jobs, let outcome = message.outcome {
-                jobs.add(message.sequence, outcome, attempts: message.attempts)
+                jobs.add(message, as: outcome)
                 context.scheduler.wakeForNextSync(self)
             } else if message.length > 0, !checksSubjects {
                 remove(message.sequence, length: message.length)

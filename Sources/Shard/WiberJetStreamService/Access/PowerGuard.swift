@@ -94,7 +94,7 @@ package struct PowerGuard {
             .standbyInfo, .jobInfo, .jobGet, .jobCancel, .jobRetry, .jobReschedule, .jobErase,
             .jobList, .queueInfo, .queuePurge, .queueWorkers, .moveStart, .moveList, .moveCancel,
             .keyInfo, .keyPause, .keyResume, .keyLimit, .scheduleCreate, .scheduleList,
-            .schedulePause, .scheduleResume, .scheduleDelete:
+            .schedulePause, .scheduleResume, .scheduleDelete, .scheduleRun:
             return nil
         }
     }

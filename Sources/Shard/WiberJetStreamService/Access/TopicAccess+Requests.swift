@@ -71,7 +71,7 @@ extension TopicAccess {
         case .scheduleCreate:
             guard let schedule = try? ScheduleRequest.table.decode(payload) else { return }
             try checkPublish(to: ByteString(schedule.subject))
-        case .scheduleList, .schedulePause, .scheduleResume, .scheduleDelete:
+        case .scheduleList, .schedulePause, .scheduleResume, .scheduleDelete, .scheduleRun:
             try checkRead(of: topic, filters: [])  // The response has subjects and payloads.
         case .accountInfo, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
             .streamPurge, .streamStepDown, .messageDelete, .consumerDelete,

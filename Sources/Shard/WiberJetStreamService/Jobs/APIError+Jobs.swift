@@ -12,7 +12,7 @@ extension APIError {
     )
     static let invalidJobQuery = badJobRequest(
         "A list needs a limit from 1 to 256, and one of the states blocked, delayed, waiting,"
-            + " running, retrying, canceling and dead."
+            + " running, retrying, canceling, dead, done and canceled."
     )
     static let invalidJobDelay = badJobRequest(
         "Invalid delay: use a duration such as 90s, 1h30m or 3d, or an RFC 3339 time, at most 100"

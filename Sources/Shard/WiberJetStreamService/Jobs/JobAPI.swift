@@ -8,7 +8,7 @@ import WiberShardContext
 /// Answers `JOB.*`, `QUEUE.*` and `STREAM.REDRIVE` on the leader of a job queue
 /// (docs/design/jobs.md#job-requests).
 final class JobAPI {
-    private let services: QueueServices
+    let services: QueueServices
     private let responder: Responder
     private let counts = SharedJobCounts()
 
@@ -34,21 +34,7 @@ final class JobAPI {
         }
         let start: QueueTask.Step
         switch request.endpoint {
-        case .jobList:
-            let query = try JobQuery.table.decodeOptional(payload)
-            guard (1...256).contains(query.limit), !query.state.selected.isEmpty else {
-                throw .invalidJobQuery
-            }
-            if let filter = query.workflows {
-                if let error = task.refusalOfWorkflows { throw error }
-                let respond = reply(WorkflowPage.table, request, task)
-                start = WorkflowListing(query, filter, task, completion: respond).start
-                break
-            }
-            if FrameworkTask.isWanted(by: request.endpoint, payload) {
-                task.frameworks = FrameworkTaskReader(task.shard.work)
-            }
-            start = JobListing(query, task, completion: reply(JobPage.table, request, task)).start
+        case .jobList: start = try list(payload, request, task)
         case .queueInfo where task.key.isEmpty:
             let respond = reply(QueueInfo.table, request, task)
             start = { [counts] in counts.count(for: task, completion: respond) }
@@ -86,6 +72,28 @@ final class JobAPI {
             start = try wanted.isForMany ? many(wanted, request, task) : one(wanted, request, task)
         }
         try tasks.admit(task, start: start)
+    }
+
+    private func list(
+        _ payload: [UInt8],
+        _ request: APIRequest,
+        _ task: QueueTask
+    ) throws(APIError) -> QueueTask.Step {
+        let query = try JobQuery.table.decodeOptional(payload)
+        guard (1...256).contains(query.limit), query.state != .unknown else {
+            throw .invalidJobQuery
+        }
+        if let filter = query.workflows {
+            if let error = task.refusalOfWorkflows { throw error }
+            let respond = reply(WorkflowPage.table, request, task)
+            return WorkflowListing(query, filter, task, completion: respond).start
+        }
+        let respond = reply(JobPage.table, request, task)
+        if query.state.isFinished { return HistoryListing(query, task, completion: respond).start }
+        if FrameworkTask.isWanted(by: request.endpoint, payload) {
+            task.frameworks = FrameworkTaskReader(task.shard.work)
+        }
+        return JobListing(query, task, completion: respond).start
     }
 
     /// Counts the jobs of one key, as the queue's leader, and calls `completion` once.

@@ -5,9 +5,9 @@ import WiberShardContext
 /// Lists a page of the jobs in one state.
 final class JobListing {
     /// The length of all texts at which a page ends, which JSON can make six times as long.
-    private static let textBytesMax = 128 << 10
+    static let textBytesMax = 128 << 10
     /// The time for reads after which a page ends.
-    private static let readTimeMax = Instant.Span.seconds(1)
+    static let readTimeMax = Instant.Span.seconds(1)
 
     private let task: QueueTask
     private let topic: StoredJobs

@@ -171,11 +171,8 @@ final class JobSearch {
             }
             // Only the window has the result of a job outside a workflow.
             let isOutdated: Bool =
-                if record.place == nil {
-                    trace?.outcome != nil
-                } else {
-                    wanted == nil && trace?.time ?? .zero > record.finished
-                }
+                record.place == nil && trace?.outcome != nil
+                || wanted == nil && trace?.time ?? .zero > record.finished
             guard !isOutdated else {
                 self.record = record
                 return report(window: trace, besides: [])

@@ -43,6 +43,13 @@ extension JobStatus {
         if let value = record.value { _ = add(result: value) }
     }
 
+    /// Describes a job for a list, which says nothing about results.
+    init(listing record: JobRecord) {
+        var bare: JobRecord = record
+        (bare.hasResult, bare.value) = (false, nil)
+        self.init(bare)
+    }
+
     mutating func add(_ place: WorkflowPlace) {
         workflow = place.name.text
         step = UInt64(place.step)

@@ -205,6 +205,27 @@ struct StoredJobs {
         SubjectScan(literal: JobReader.listName(of: form, key: task.key.utf8))
     }
 
+    /// Finds the last `limit` messages before `end` under each of some names, and all newest first.
+    func selectNewest(
+        _ limit: Int,
+        under names: [[UInt8]],
+        before end: Sequence,
+        then next: @escaping ([Sequence]) -> Void
+    ) {
+        func gather(_ rest: ArraySlice<[UInt8]>, _ earlier: [Sequence]) {
+            guard let name = rest.first else { return next(earlier.sorted(by: >)) }
+            var found: Set<Sequence> = []
+            scan([SubjectScan(literal: name, .newestFirst)], in: .zero..<end) { messages in
+                if found.count < limit { messages.forEachSequence { found.insert($0) } }
+                return found.count < limit
+            } then: {
+                task.shard.work.charge(steps: found.count)
+                gather(rest.dropFirst(), earlier + found.sorted().suffix(limit))
+            }
+        }
+        gather(names[...], [])
+    }
+
     /// Shows `visit` the messages of each walk in `range`, until soon after it returns `false`.
     func scan(
         _ walks: [SubjectScan],

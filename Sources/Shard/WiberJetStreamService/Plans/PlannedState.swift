@@ -86,7 +86,7 @@ package struct PlannedState: Sendable {
         guard let known = schedules[queue], !resized.contains(queue),
             length > known.fittingLength, length < known.refusedLength
         else { return nil }
-        var query = ScheduleQuery()
+        var query: ScheduleQuery = .brief
         query.after = known.settings.keys.max() ?? ""
         query.plannedLength = UInt64(length)
         return query

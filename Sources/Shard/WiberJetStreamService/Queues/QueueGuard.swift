@@ -116,7 +116,7 @@ final class QueueGuard {
         _ replaced: Set<ByteString>,
         _ verdict: @escaping Verdict
     ) {
-        var query = ScheduleQuery()
+        var query: ScheduleQuery = .brief
         query.after = position
         ask(.scheduleList, ScheduleQuery.table.encode(query), about: new.qualifiedName) {
             [unowned self] response in

@@ -76,7 +76,7 @@ package final class LeaderRequests: RequestHandler, TopicComponent {
         self.responder = responder
         self.streamAPI = streamAPI
         self.consumerAPI = consumerAPI
-        scheduleAPI = ScheduleAPI(lower, responder)
+        scheduleAPI = ScheduleAPI(streamAPI.jobs.services, responder)
     }
 
     // MARK: - RequestHandler

@@ -7,13 +7,15 @@ import WiberShardContext
 
 /// Answers `SCHEDULE.*` as the leader of a job queue.
 struct ScheduleAPI {
+    private let services: QueueServices
     private let groups: GroupTable
     private let schedules: NamedSchedules
     private let responder: Responder
 
-    init(_ lower: JetStreamDependencies, _ responder: Responder) {
-        groups = lower.replicas.groups
-        schedules = lower.broker.schedules
+    init(_ services: QueueServices, _ responder: Responder) {
+        self.services = services
+        groups = services.lower.replicas.groups
+        schedules = services.lower.broker.schedules
         self.responder = responder
     }
 
@@ -24,19 +26,16 @@ struct ScheduleAPI {
         do throws(APIError) {
             try Self.check(queue: groups[slot].configuration)
             let wanted = try Self.parse(given, grant)
-            let isFull = try lacksPlannedSpace(given, slot)
-            try schedules.submit(wanted, slot) { [request, responder] result in
+            let query: ScheduleQuery? =
+                request.endpoint == .scheduleList
+                ? try ScheduleQuery.table.decodeOptional(given.payload) : nil
+            let isFull: Bool = lacksSpace(planned: query?.plannedLength ?? 0, slot)
+            try schedules.submit(wanted, slot) { [request] result in
                 switch result {
                 case .failure(let error): responder.fail(request, error)
-                case .success(let page) where request.endpoint == .scheduleList:
-                    responder.respond(to: request) {
-                        SchedulePage.table.write(page, into: &$0)
-                        if isFull { $0.field(PlannedState.fullField, true) }
-                    }
-                case .success(let page):
-                    responder.respond(to: request) {
-                        ScheduleInfo.table.write(page.schedules[0], into: &$0)
-                    }
+                case .success(let page) where query?.isBrief == false && !page.schedules.isEmpty:
+                    addRuns(to: page, isFull: isFull, request, slot)
+                case .success(let page): respond(with: page, isFull: isFull, to: request)
                 }
             }
         } catch {
@@ -44,14 +43,40 @@ struct ScheduleAPI {
         }
     }
 
-    /// Returns whether a list asks about the space for a schedule, and the queue lacks it.
-    private func lacksPlannedSpace(
+    private func addRuns(
+        to page: SchedulePage,
+        isFull: Bool,
         _ request: APIRequest,
         _ slot: GroupSlot
-    ) throws(APIError) -> Bool {
-        guard request.endpoint == .scheduleList else { return false }
-        let length = try ScheduleQuery.table.decodeOptional(request.payload).plannedLength
-        return length > 0 && !schedules.hasSpace(forLength: Int(Int32(clamping: length)), slot)
+    ) {
+        do throws(APIError) {
+            let task = try QueueTask(request, key: "", slot, services) { [responder] in
+                responder.fail(request, $0)
+            }
+            let listing = RunListing(page, task) { complete in
+                task.confirm { respond(with: complete, isFull: isFull, to: request) }
+            }
+            try services.tasks.admit(task, start: listing.start)
+        } catch {
+            responder.fail(request, error)
+        }
+    }
+
+    private func respond(with page: SchedulePage, isFull: Bool, to request: APIRequest) {
+        responder.respond(to: request) { json in
+            switch request.endpoint {
+            case .scheduleList:
+                SchedulePage.table.write(page, into: &json)
+                if isFull { json.field(PlannedState.fullField, true) }
+            case .scheduleRun: JobStatus.table.write(page.schedules[0].lastRuns[0], into: &json)
+            case _: ScheduleInfo.table.write(page.schedules[0], into: &json)
+            }
+        }
+    }
+
+    /// Returns whether a list asks about the space for a schedule, and the queue lacks it.
+    private func lacksSpace(planned length: UInt64, _ slot: GroupSlot) -> Bool {
+        length > 0 && !schedules.hasSpace(forLength: Int(Int32(clamping: length)), slot)
     }
 
     /// Performs a step of a plan on the copy of a queue's schedules.
@@ -73,7 +98,7 @@ struct ScheduleAPI {
         case .create(let new):
             try ScheduleRules.admit(new, replacing: old, among: stored.count) { hasSpace(new) }
             stored[name] = new
-        case .pause, .resume, .delete:
+        case .pause, .resume, .delete, .run:
             guard old != nil else { throw .noSchedule(name) }
             if case .delete = change { stored[name] = nil }
         }
@@ -104,6 +129,7 @@ struct ScheduleAPI {
         case .schedulePause: change = .pause
         case .scheduleResume: change = .resume
         case .scheduleDelete: change = .delete
+        case .scheduleRun: change = .run
         case _:
             let after = try ScheduleQuery.table.decodeOptional(request.payload).after
             guard after.isEmpty || ScheduleRequest.isValid(name: after) else { throw .badRequest }
@@ -124,7 +150,9 @@ extension Endpoint {
     /// Whether the request is about the named schedules of a job queue.
     var isScheduleRequest: Bool {
         switch self {
-        case .scheduleCreate, .scheduleList, .schedulePause, .scheduleResume, .scheduleDelete: true
+        case .scheduleCreate, .scheduleList, .schedulePause, .scheduleResume, .scheduleDelete,
+            .scheduleRun:
+            true
         case _: false
         }
     }

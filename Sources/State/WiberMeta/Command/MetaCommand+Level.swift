@@ -8,7 +8,9 @@ extension MetaCommand {
     /// still be able to read that it is now too old.
     public var level: FeatureLevel {
         switch self {
-        case .form, .bindStore, .createTopic, .updateTopic, .deleteTopic, .move, .resize, .settled,
+        case .createTopic(let topic, _), .updateTopic(_, _, let topic):
+            JobReader(topic)?.queue.history ?? 0 > 0 ? .release05 : .base
+        case .form, .bindStore, .deleteTopic, .move, .resize, .settled,
             .drain, .addNode, .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic,
             .expireTopic, .announce, .raise, .recovered, .lostTopic, .abandonRestore, .storeAccount,
             .promote, .note, .failover, .changeUsers:

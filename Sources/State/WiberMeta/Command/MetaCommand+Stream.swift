@@ -201,10 +201,12 @@ extension MetaCommand {
     ///     1     8     dead_max_age
     ///     9     8     expire_after, which is a group
     ///     17    1     flags: 1 for UUIDs, 2 for the scope `queue`, 4 if poll_wait is set,
-    ///                 8 for fifo, 16 for dedup_content, 32 for the throughput limit `key`
+    ///                 8 for fifo, 16 for dedup_content, 32 for the throughput limit `key`,
+    ///                 64 if history is set, which needs feature level 2
     ///     18    8     delay
     ///     26    8     poll_wait
-    ///     34          dead_queue as a string, which starts a group
+    ///     34    4     history, only with its flag
+    ///     …           dead_queue as a string, which starts a group
     ///                 the number of dead_sources as a byte, or 255 for all, and their names
     private static func encoded(_ queue: JobQueue) -> [UInt8] {
         var value = [queue.keyToken]
@@ -215,6 +217,7 @@ extension MetaCommand {
         if queue.isFIFO { flags |= 8 }
         if queue.deduplicatesContent { flags |= 16 }
         if queue.throughputLimit == .key { flags |= 32 }
+        if queue.history > 0 { flags |= 64 }
         let hasLinks = queue.deadQueue != nil || queue.deadSources != nil
         let hasLastGroup = flags != 0 || queue.delay > 0 || hasLinks
         if hasLastGroup || queue.expireAfter > 0 { value.appendInteger(queue.expireAfter) }
@@ -222,6 +225,7 @@ extension MetaCommand {
         value.append(flags)
         value.appendInteger(queue.delay)
         value.appendInteger(queue.pollWait ?? 0)
+        if queue.history > 0 { value.appendInteger(queue.history) }
         guard hasLinks else { return value }
         value.appendString(queue.deadQueue ?? "")
         value.append(UInt8(clamping: queue.deadSources?.count ?? 255))
@@ -241,7 +245,7 @@ extension MetaCommand {
         }
         guard reader.remaining > 0 else { return queue }
         let flags = try reader.integer(UInt8.self)
-        guard flags < 64 else { throw .invalid(field: "flags of a queue", value: UInt64(flags)) }
+        guard flags < 128 else { throw .invalid(field: "flags of a queue", value: UInt64(flags)) }
         queue.usesUUIDs = flags & 1 != 0
         queue.dedupScope = flags & 2 != 0 ? .queue : .key
         queue.isFIFO = flags & 8 != 0
@@ -254,6 +258,12 @@ extension MetaCommand {
         let wait = try reader.integer(UInt64.self)
         guard wait <= JobQueue.pollWaitMax else { throw .invalid(field: "wait", value: wait) }
         queue.pollWait = flags & 4 != 0 ? wait : nil
+        if flags & 64 != 0 {
+            queue.history = try reader.integer()
+            guard (1...JobQueue.historyMax).contains(queue.history) else {
+                throw .invalid(field: "history", value: UInt64(queue.history))
+            }
+        }
         if reader.remaining > 0 { try readLinks(of: &queue, &reader) }
         return queue
     }

@@ -74,6 +74,21 @@ public struct SequenceRuns: Sendable {
         return found
     }
 
+    /// Returns the last `limit` messages before `end`, newest first.
+    public func last(_ limit: Int, before end: Sequence) -> [Sequence] {
+        var found: [Sequence] = []
+        for page in pages[..<pages.partitionPoint { $0.start < end.rawValue }].reversed() {
+            let count: Int = page.runs.partitionPoint { $0.start < end.rawValue }
+            for run in page.runs[..<count].reversed() {
+                for value in (run.start..<min(run.end, end.rawValue)).reversed() {
+                    guard found.count < limit else { return found }
+                    found.append(Sequence(value))
+                }
+            }
+        }
+        return found
+    }
+
     /// Returns the first sequence from `start` on that is not in the set.
     func firstAbsent(from start: Sequence) -> Sequence {
         var value = start.rawValue

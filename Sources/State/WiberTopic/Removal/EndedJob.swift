@@ -13,6 +13,10 @@ public struct EndedJob: Sendable {
         let namesJobs: Bool
         /// The times within the window at which a death may have left no event.
         let silentDeaths: Range<Timestamp>
+        /// Whether each job outside a workflow leaves a record for the queue's history.
+        public var keepsHistory: Bool = false
+        /// Whether the runs of schedules leave records.
+        public var keepsRuns: Bool = false
 
         /// Creates the rule of a queue.
         public init(
@@ -55,11 +59,13 @@ public struct EndedJob: Sendable {
     public let leavesNoOtherEvent: Bool
     /// The facts that the timestamps of the remnants have.
     public var summary = JobSummary()
+    /// The duration of the job's last attempt, in nanoseconds; 0 if it is unknown.
+    public var runTime: UInt64 = 0
     /// The message that is stored in place of the last remnant; `nil` also if the result is dropped.
     public var result: JobResult?
     /// The records that the job leaves, of which a workflow's is the first.
     ///
-    /// They get the ``summary`` and the ``result`` when they are stored.
+    /// They get the ``summary``, the ``runTime`` and the ``result`` when they are stored.
     public var records: [JobRecord] = []
     /// The digests of the remnants, in the order of their rows.
     private var digests: (death: Digest128?, job: Digest128?, id: Digest128?) = (nil, nil, nil)
@@ -101,6 +107,26 @@ public struct EndedJob: Sendable {
         }
         guard found.id != nil else { return nil }
         digests = found
+        if rule.keepsHistory || rule.keepsRuns { describeRecords(of: job, id: id, rule) }
+    }
+
+    /// A run has only one remnant, because no other job can have its ID, so its two records fit.
+    private mutating func describeRecords(
+        of job: Message,
+        id: UnsafeRawBufferPointer,
+        _ rule: Rule
+    ) {
+        func add(_ purpose: JobRecord.Purpose) {
+            if let record = JobRecord(purpose, of: job, outcome, rule.reader) {
+                records.append(record)
+            }
+        }
+        if rule.keepsHistory { add(.history) }
+        guard rule.keepsRuns,
+            let name = ScheduledRun.schedule(of: job.body, id: id, in: rule.reader.queue),
+            JobIdentity.isValid(key: name)  // An imported job can name any schedule.
+        else { return }
+        add(.run(schedule: ByteString(bytes: name)))
     }
 
     /// Returns whether a job has its ID since a publish that the deduplication window has.
@@ -150,6 +176,7 @@ public struct EndedJob: Sendable {
     public func complete(_ given: JobRecord, at time: Timestamp) -> JobRecord {
         var record: JobRecord = given
         record.finished = time
+        record.runTime = runTime
         record.attempts = summary.attempts ?? 0
         record.releases = result?.releases ?? 0
         record.hasResult = summary.hasResult

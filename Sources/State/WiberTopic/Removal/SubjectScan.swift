@@ -32,8 +32,8 @@ public struct SubjectScan {
     }
 
     /// Creates a walk over all messages of one subject or alias, in which wildcards have no meaning.
-    public init(literal name: [UInt8]) {
-        cursor = SubjectCursor(SubjectWalk(literal: name), .oldestFirst)
+    public init(literal name: [UInt8], _ order: SubjectCursor.Order = .oldestFirst) {
+        cursor = SubjectCursor(SubjectWalk(literal: name), order)
         use = .all
     }
 
@@ -46,7 +46,7 @@ public struct SubjectScan {
     /// Takes the next step, in which `visit` sees the messages in `range` of each subject.
     ///
     /// A visitor of the newest message sees only that message, once for each subject that has one.
-    /// Other visitors may get a subject's messages in several parts, oldest first.
+    /// Other visitors may get a subject's messages in several parts, by default oldest first.
     /// The walk does not move until the topic's index is complete.
     ///
     /// - Returns: The cost of the step, in lookups.

@@ -92,6 +92,7 @@ struct SettingPageTests {
             ("dedup_scope", "With `queue`, all keys share their deduplication IDs."),
             ("delay", "Delay each new job that has no delay of its own."),
             ("poll_wait", "The wait of a pull over HTTP or SQS that names none."),
+            ("history", "The number of finished jobs that the queue lists."),
             ("fifo", "With `true`, the queue is a FIFO queue of SQS."),
             ("dedup_content", "Deduplicate an SQS message that has no ID by its body."),
             ("throughput_limit", "The `FifoThroughputLimit` of a FIFO queue."),

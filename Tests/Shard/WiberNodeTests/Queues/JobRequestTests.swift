@@ -238,7 +238,7 @@ struct JobRequestTests {
             ("JOB.INFO.mail.acme", "{}", "Invalid job ID"),
             ("JOB.LIST.mail.*", "", "Invalid key"),
             ("JOB.LIST.mail.acme.x", "", "Invalid key"),
-            ("JOB.LIST.mail", #"{"state":"done"}"#, "A list needs"),
+            ("JOB.LIST.mail", #"{"state":"unknown"}"#, "A list needs"),
             ("QUEUE.PURGE.mail", #"{"key":"acme"}"#, "no field 'key'"),
             ("JOB.RESCHEDULE.mail.acme", id, "Invalid delay"),
             ("JOB.RESCHEDULE.mail.acme", #"{"id":"a","delay":"soon"}"#, "Invalid delay"),

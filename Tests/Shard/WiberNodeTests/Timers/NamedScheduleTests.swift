@@ -162,7 +162,7 @@ struct NamedScheduleTests {
         }
         #expect(status(owner, "CREATE.mail.other", "mail.a.x") == nil)
         #expect(status(bob, "CREATE.mail.own", "mail.a.x") == 403)
-        for action in ["CREATE", "PAUSE", "RESUME", "DELETE"] {
+        for action in ["CREATE", "PAUSE", "RUN", "RESUME", "DELETE"] {
             #expect(status(bob, "\(action).mail.other", "mail.bob.x") == 403)
             #expect(status(bob, "\(action).mail.own", "mail.bob.x") == nil)
         }

@@ -30,6 +30,17 @@ extension EndToEnd {
             #expect(try cluster.succeed(apply("s/nightly/annual/")).contains("Made 2 changes."))
             try cluster.expectFailure("wiber schedule rm mail nightly", saying: "has no schedule")
 
+            #expect(try cluster.succeed("wiber schedule run mail annual").contains("@annual-now"))
+            #expect(try cluster.succeed("wiber schedule ls mail").contains("waiting"))
+            #expect(try cluster.succeed("wiber job ls mail --state done").contains("--history"))
+            try cluster.succeed("wiber queue edit mail --history 5")
+            #expect(try cluster.succeed(apply("s/a/a/")).contains("No changes."))
+            try cluster.succeed("wiber job cancel mail --state waiting --yes")
+            for command in ["schedule info mail annual", "job ls mail --state canceled"] {
+                let output: String = try cluster.succeed("wiber \(command)")
+                #expect(output.contains("@annual-now") && output.contains("canceled"))
+            }
+
             try cluster.succeed("wiber topic add cron --schedules")
             for command in [
                 "wiber pub cron.a x -H Nats-Schedule:@daily -H Nats-Schedule-Target:cron.b",

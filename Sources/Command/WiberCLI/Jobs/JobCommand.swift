@@ -72,10 +72,27 @@ struct JobCommand: ParsableCommand {
         case delayed, waiting, running, retrying, dead
     }
 
+    /// A state that has a list, which the finished jobs have too.
+    struct ListedState: ExpressibleByArgument {
+        static let allValueStrings: [String] = State.allValueStrings + ["done", "canceled"]
+
+        var value: JobState = .waiting
+
+        init() {}
+
+        init?(argument: String) {
+            guard Self.allValueStrings.contains(argument), let state = JobState(rawValue: argument)
+            else { return nil }
+            value = state
+        }
+
+        var defaultValueDescription: String { value.rawValue }
+    }
+
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "ls",
-            abstract: "List the jobs in one state, oldest first.",
+            abstract: "List the jobs in one state.",
             discussion: """
                 NEXT is the time at which a job is due, or at which a running job's lease ends. \
                 `wiber queue info` counts the jobs in each state. The dead jobs include those that \
@@ -83,15 +100,19 @@ struct JobCommand: ParsableCommand {
                 job has died, and LAST ERROR can be its error there. A job of Celery or Dramatiq \
                 also has its TASK and the ARGUMENTS, if the user may read its payload.
 
+                The oldest job comes first. The done and the canceled jobs come newest first, and \
+                need `wiber queue edit QUEUE --history N`, unless they belong to a workflow.
+
                 Examples:
                   wiber job ls mail
                   wiber job ls mail --state dead --key acme --json
+                  wiber job ls mail --state done
                 """,
             aliases: ["list"]
         )
 
         @Argument(help: "The queue.", transform: ConsumerNames.name) var queue: String
-        @Option(help: "The state of the jobs.") var state = State.waiting
+        @Option(help: "The state of the jobs.") var state = ListedState()
         @Option(help: "List only the jobs of this key.") var key: String?
         @Option(help: ArgumentHelp("Continue an earlier list.", valueName: "position"))
         var from: UInt64?
@@ -115,10 +136,11 @@ struct JobCommand: ParsableCommand {
                 guard client.output == .text else {
                     return Terminal.say(String(decoding: JobPage.table.encode(page), as: UTF8.self))
                 }
+                guard !state.value.isFinished else { return show(finished: page) }
                 guard !page.jobs.isEmpty else {
                     let owner = key.map { "Key \($0) of queue" } ?? "Queue"
-                    let kind = (from == nil ? "" : "further ") + state.rawValue
-                    let hint = state == .waiting ? " For other jobs, use --state." : ""
+                    let kind = (from == nil ? "" : "further ") + state.value.rawValue
+                    let hint = state.value == .waiting ? " For other jobs, use --state." : ""
                     return Terminal.say("\(owner) \(queue) has no \(kind) jobs.\(hint)")
                 }
                 JobText.table(of: page.jobs).print()
@@ -132,11 +154,28 @@ struct JobCommand: ParsableCommand {
             }
         }
 
+        private func show(finished page: JobPage) {
+            if page.jobs.isEmpty {
+                let owner: String = key.map { " of key \($0)" } ?? ""
+                let kind: String = (from == nil ? "" : "further ") + state.value.rawValue
+                Terminal.say("Queue \(queue) has no records of \(kind) jobs\(owner).")
+            } else {
+                JobText.table(ofFinished: page.jobs).print()
+            }
+            if page.history == 0 {
+                Terminal.say(
+                    "The queue keeps no history, so it lists only the jobs of workflows. To list all"
+                        + " jobs from now on, run `\(shell: "wiber queue edit \(queue) --history 1000")`."
+                )
+            }
+            if page.next > 0 { Terminal.say("Continue with --from \(page.next).") }
+        }
+
         /// Fills one page, because the server's pages can be short although more jobs follow.
         private func read(with server: WiberClient, wantsTasks: Bool) async throws -> JobPage {
             var query = JobQuery()
             query.wantsTasks = wantsTasks
-            query.state = JobState(rawValue: state.rawValue) ?? .waiting
+            query.state = state.value
             var all = JobPage()
             all.next = from ?? 0
             repeat {
@@ -145,7 +184,8 @@ struct JobCommand: ParsableCommand {
                 let page = try await QueueCall.jobs(query, key: key, in: queue).send(with: server)
                 all.jobs += page.jobs
                 all.next = page.next
-            } while all.next > query.from && all.jobs.count < limit
+                all.history = page.history
+            } while all.next > 0 && all.next != query.from && all.jobs.count < limit
             return all
         }
     }

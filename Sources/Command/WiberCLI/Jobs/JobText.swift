@@ -86,6 +86,7 @@ enum JobText {
             ("Releases", job.releases == 0 ? nil : Units.count(job.releases)),
             ("Created", job.created == job.stored ? nil : job.created.map(exact)),
             ("Finished", job.finished.map(exact)),
+            ("Run time", runTime(of: job)),
             (job.state == .dead ? "Died" : "Stored", job.stored.map(exact)),
             (isLeased ? "Lease ends" : "Due", job.next.map(exact)),
             ("Progress", job.progress.map(line)),

@@ -18,8 +18,11 @@ struct ScheduleCommand: ParsableCommand {
             Examples:
               wiber schedule add mail nightly --cron "0 3 * * *" --subject mail.acme.report
               wiber schedule ls mail
+              wiber schedule info mail nightly
             """,
-        subcommands: [Add.self, List.self, Pause.self, Resume.self, Delete.self]
+        subcommands: [
+            Add.self, List.self, Info.self, Run.self, Pause.self, Resume.self, Delete.self,
+        ]
     )
 
     struct Add: AsyncParsableCommand {
@@ -70,6 +73,8 @@ struct ScheduleCommand: ParsableCommand {
             commandName: "ls",
             abstract: "List a queue's schedules, with their last and next runs in UTC.",
             discussion: """
+                OUTCOME is the state of the newest run, which `wiber schedule run` may have added.
+
                 Examples:
                   wiber schedule ls mail
                   wiber schedule ls mail --json
@@ -82,14 +87,19 @@ struct ScheduleCommand: ParsableCommand {
 
         func run() async throws {
             try await client.guarded {
-                let all = try await schedules()
+                let all: [ScheduleInfo] = try await client.connected(as: "schedule") {
+                    try await ScheduleInfo.list(in: queue, with: $0)
+                }
                 guard client.output == .text else {
                     return Terminal.say("[\(all.map(\.jsonText).joined(separator: ","))]")
                 }
                 Listing(
-                    columns: [.label, .text, .text, .text, .label, .label, .number, .number],
+                    columns: [
+                        .label, .text, .text, .text, .label, .label, .label, .number, .number,
+                    ],
                     heading: [
-                        "NAME", "CRON", "ZONE", "SUBJECT", "LAST RUN", "NEXT RUN", "MISSED",
+                        "NAME", "CRON", "ZONE", "SUBJECT", "LAST RUN", "OUTCOME", "NEXT RUN",
+                        "MISSED",
                         "SKIPPED",
                     ],
                     whenEmpty: "Queue \(queue) has no schedules."
@@ -98,25 +108,12 @@ struct ScheduleCommand: ParsableCommand {
             }
         }
 
-        private func schedules() async throws -> [ScheduleInfo] {
-            try await client.connected(as: "schedule") { server in
-                var all: [ScheduleInfo] = []
-                var position = ""
-                while true {
-                    let call = try QueueCall<SchedulePage>.schedules(after: position, in: queue)
-                    let page = try await call.send(with: server)
-                    all += page.schedules
-                    guard page.next > position else { return all }
-                    position = page.next
-                }
-            }
-        }
-
         private static func row(_ info: ScheduleInfo) -> [String] {
             let zone = info.settings.zone.isEmpty ? "UTC" : info.settings.zone
             let texts: [String] = [
                 info.name, info.settings.cron, zone, info.settings.subject,
-                info.lastRun?.apiText ?? "never", info.nextRun?.apiText ?? "paused",
+                info.newestRun?.apiText ?? "never", info.lastRuns.first?.state.rawValue ?? "-",
+                info.nextRun?.apiText ?? "paused",
                 "\(info.missedRuns)", "\(info.skippedRuns)",
             ]
             return texts.map { Terminal.safe($0) }
@@ -215,5 +212,28 @@ struct ScheduleName: ParsableArguments {
 }
 
 extension ScheduleInfo {
-    fileprivate var jsonText: String { String(decoding: Self.table.encode(self), as: UTF8.self) }
+    var jsonText: String { String(decoding: Self.table.encode(self), as: UTF8.self) }
+
+    /// The time of the last run, whether it was planned or requested.
+    var newestRun: Timestamp? {
+        let added: Timestamp? = lastRuns.first?.created
+        return added.map { Timestamp($0.rawValue - $0.rawValue % 1_000_000_000) } ?? lastRun
+    }
+
+    /// Reads the pages of a queue's schedules; with a `name`, only those that can have it.
+    static func list(
+        in queue: String,
+        around name: String? = nil,
+        with server: WiberClient
+    ) async throws -> [ScheduleInfo] {
+        var all: [ScheduleInfo] = []
+        var position = String(name?.dropLast() ?? "")
+        while true {
+            let call = try QueueCall<SchedulePage>.schedules(after: position, in: queue)
+            let page: SchedulePage = try await call.send(with: server)
+            all += page.schedules
+            guard page.next > position, name.map({ page.next < $0 }) ?? true else { return all }
+            position = page.next
+        }
+    }
 }

@@ -19,9 +19,12 @@ final class Prefetcher {
     /// Waits for the next event; after a failure, the next call sends a new request.
     func next() async -> Puller.Event {
         while true {
-            while bytes < 4 * Self.bytesMax, let event = puller.poll() { append(event) }
-            if wantsMore {
-                await puller.start(count: countMax - events.count, expiry: Puller.expiryMax)
+            // A fuller buffer sends no request, so its messages need not take the inbox's lock.
+            if events.count <= countMax / 2 {
+                while bytes < 4 * Self.bytesMax, let event = puller.poll() { append(event) }
+                if wantsMore {
+                    await puller.start(count: countMax - events.count, expiry: Puller.expiryMax)
+                }
             }
             guard let event = events.popFirst() else {
                 append(await puller.next())

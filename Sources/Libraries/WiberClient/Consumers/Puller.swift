@@ -34,6 +34,13 @@ final class Puller {
         var failure: WiberError?
 
         var waits: Bool { expiry >= .milliseconds(1) }
+
+        /// Counts a message, and returns whether the request has reached one of its limits.
+        mutating func receive(size: Int) -> Bool {
+            receivedCount += 1
+            receivedBytes += size
+            return receivedCount >= count || receivedBytes >= bytes ?? .max
+        }
     }
 
     /// How long after a request's expiry the client still waits for the server.
@@ -199,25 +206,28 @@ final class Puller {
 
     private func handle(_ item: Mailbox.Item) throws -> Event? {
         guard case .message(let message) = item else { throw Self.reconnecting }
-        guard var pull else { return nil }
+        guard isPulling else { return nil }
         guard let delivery = TopicMessage(message, from: consumer) else {
-            // Statuses of earlier requests no longer matter.
-            if message.subject == pull.replyTo, let status = message.status, status != 100 {
-                return try end(pull, status: status, message)
-            }
-            self.pull?.ignoredCount += 1
-            guard pull.ignoredCount >= Self.ignoredMax else { return nil }
-            throw WiberError(.protocolViolation, "The server floods the inbox of a pull request.")
+            return try handle(status: message)
         }
-        if let group, let id = message.headers["Nats-Pin-Id"], id.utf8.count <= 256 {
+        if let group, let id = delivery.header("Nats-Pin-Id"), id.utf8.count <= 256 {
             consumer.shared.pins.withLock { $0[group] = id }
         }
         backoff.reset()
-        pull.receivedCount += 1
-        pull.receivedBytes += message.size
-        wasLimited = pull.receivedCount >= pull.count || pull.receivedBytes >= pull.bytes ?? .max
-        self.pull = wasLimited ? nil : pull
+        wasLimited = pull?.receive(size: message.size) == true
+        if wasLimited { pull = nil }
         return .message(delivery)
+    }
+
+    private func handle(status message: Message) throws -> Event? {
+        guard let pull else { return nil }
+        // Statuses of earlier requests no longer matter.
+        if message.subject == pull.replyTo, let status = message.status, status != 100 {
+            return try end(pull, status: status, message)
+        }
+        self.pull?.ignoredCount += 1
+        guard pull.ignoredCount >= Self.ignoredMax else { return nil }
+        throw WiberError(.protocolViolation, "The server floods the inbox of a pull request.")
     }
 
     private func end(_ pull: Pull, status: Int, _ message: Message) throws -> Event {

@@ -23,16 +23,22 @@ public struct KeyValueEntry: Sendable {
     /// The size of the value in bytes, also when values were not requested.
     public let size: Int
 
-    init(_ message: TopicMessage, subjectPrefix: String) {
-        key = String(decoding: message.subject.utf8.dropFirst(subjectPrefix.count), as: UTF8.self)
+    /// Reads a message whose subject has `prefixLength` bytes before the key.
+    init(_ message: TopicMessage, prefixLength: Int) {
+        var subject: String = message.subject
+        key = subject.withUTF8 { bytes in
+            String(
+                decoding: UnsafeBufferPointer(rebasing: bytes.dropFirst(prefixLength)),
+                as: UTF8.self
+            )
+        }
         revision = message.sequence
         time = message.time
         value = message.payload
-        let headers = message.headers
-        let omittedSize = headers["Nats-Msg-Size"].flatMap { UInt32($0) } ?? 0
+        let omittedSize = message.header("Nats-Msg-Size").flatMap { UInt32($0) } ?? 0
         size = value.bytes.isEmpty ? Int(clamping: omittedSize) : value.bytes.count
         operation =
-            switch (headers["KV-Operation"], headers["Nats-Marker-Reason"]) {
+            switch (message.header("KV-Operation"), message.header("Nats-Marker-Reason")) {
             case ("DEL", _), (nil, "Remove"): .delete
             case ("PURGE", _), (nil, "MaxAge"), (nil, "Purge"): .purge
             case _: .put

@@ -137,8 +137,9 @@ extension KeyValueStore {
     ) async throws -> [KeyValueEntry] {
         let filter = try subject(pattern, allowsWildcards: true)
         var entries: [KeyValueEntry] = []
+        let prefixLength: Int = bucket.subjectPrefix.utf8.count
         try await bucket.list(filter, from: .lastPerSubject, headersOnly: !includesValues) {
-            entries.append(entry($0))
+            entries.append(KeyValueEntry($0, prefixLength: prefixLength))
         }
         // The sort is stable, so the last entry of a key that was written meanwhile is its newest.
         entries.sort { $0.key.precedesInBytes($1.key) }
@@ -151,6 +152,6 @@ extension KeyValueStore {
     }
 
     private func entry(_ message: TopicMessage) -> KeyValueEntry {
-        KeyValueEntry(message, subjectPrefix: bucket.subjectPrefix)
+        KeyValueEntry(message, prefixLength: bucket.subjectPrefix.utf8.count)
     }
 }

@@ -71,19 +71,41 @@ extension Headers {
 
     /// Parses a header block, and skips its first line and all lines without a name.
     package init(block: [UInt8]) {
-        var rest = block.drop { $0 != 10 }
-        while !rest.isEmpty {
-            var line = rest.dropFirst().prefix { $0 != 10 }
-            rest = rest[line.endIndex...]
-            if line.last == 13 { line.removeLast() }
-            guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > line.startIndex else {
-                continue
+        Self.forEachField(in: block) { name, value in
+            add(String(decoding: name, as: UTF8.self), String(decoding: value, as: UTF8.self))
+            return true
+        }
+    }
+
+    /// Returns the first value of a name in a header block, without decoding the other fields.
+    static func value(of wanted: StaticString, in block: [UInt8]) -> String? {
+        var found: String?
+        wanted.withUTF8Buffer { wanted in
+            forEachField(in: block) { name, value in
+                guard name.count == wanted.count, name.elementsEqual(wanted) else { return true }
+                found = String(decoding: value, as: UTF8.self)
+                return false
             }
-            let value = line[(colon + 1)...].drop { $0 == 32 || $0 == 9 }
-            add(
-                String(decoding: line[..<colon], as: UTF8.self),
-                String(decoding: value, as: UTF8.self)
-            )
+        }
+        return found
+    }
+
+    /// Lends the fields of a block to `body`, until that returns `false`.
+    private static func forEachField(
+        in block: [UInt8],
+        _ body: (_ name: UnsafeBufferPointer<UInt8>, _ value: UnsafeBufferPointer<UInt8>) -> Bool
+    ) {
+        block.withUnsafeBufferPointer { bytes in
+            var rest: Slice<UnsafeBufferPointer<UInt8>> = bytes.drop { $0 != 10 }
+            while !rest.isEmpty {
+                var line: Slice<UnsafeBufferPointer<UInt8>> = rest.dropFirst().prefix { $0 != 10 }
+                rest = rest[line.endIndex...]
+                if line.last == 13 { line = line.dropLast() }
+                guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > line.startIndex
+                else { continue }
+                let value = line[(colon + 1)...].drop { $0 == 32 || $0 == 9 }
+                guard body(.init(rebasing: line[..<colon]), .init(rebasing: value)) else { return }
+            }
         }
     }
 

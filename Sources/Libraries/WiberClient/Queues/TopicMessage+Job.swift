@@ -28,12 +28,12 @@ extension TopicMessage {
     }
 
     /// The job's ID, if the message is from a ``Queue``.
-    public var jobID: String? { headers["Wiber-Job-Id"] }
+    public var jobID: String? { header("Wiber-Job-Id") }
 
     /// The number of this attempt, which is ``deliveryCount`` without the released deliveries.
     public var attempt: UInt64 {
         guard consumer?.isQueue == true else { return deliveryCount }
-        return headers["Wiber-Attempt"].flatMap { UInt64($0) } ?? deliveryCount
+        return header("Wiber-Attempt").flatMap { UInt64($0) } ?? deliveryCount
     }
 
     /// Finishes a job with a result of up to 1020 KiB in JSON, and waits until that is durable.

@@ -28,31 +28,16 @@ public struct TopicMessage: Sendable {
     }
 
     /// Reads the numbers in a delivery's reply subject; `nil` if it has none.
-    ///
-    /// The subject is `$JS.ACK.[domain.account.]topic.consumer.count.sequence.number.time.pending`.
     init?(_ message: Message, from consumer: Consumer) {
-        guard let replyTo = message.replyTo, replyTo.utf8.starts(with: "$JS.ACK.".utf8),
-            replyTo.utf8.count <= Subjects.lineLengthMax
-        else { return nil }
-        let numbers: [UInt64] = Self.numbers(in: replyTo)
-        guard numbers.count == 5 else { return nil }
-        (self.message, self.consumer, topic) = (message, consumer, consumer.topic.name)
-        (deliveryCount, sequence, consumerSequence) = (numbers[0], numbers[1], numbers[2])
-        (time, pending) = (UnixTime(nanoseconds: numbers[3]), numbers[4])
-        noteReceived(by: consumer.topic.jetStream.client)
-    }
-
-    /// Returns those of a reply subject's five numbers that are valid.
-    private static func numbers(in subject: String) -> [UInt64] {
-        var subject: String = subject
-        return subject.withUTF8 { bytes in
-            let tokens: [Slice<UnsafeBufferPointer<UInt8>>] = bytes.split(
-                separator: UInt8(ascii: ".")
-            )
-            return tokens.dropFirst(tokens.count == 9 ? 4 : 6).prefix(5).compactMap {
-                UInt64(String(decoding: UnsafeBufferPointer(rebasing: $0), as: UTF8.self))
-            }
+        guard var replyTo = message.replyTo, let numbers = replyTo.withUTF8(DeliveryNumbers.init)
+        else {
+            return nil
         }
+        (self.message, self.consumer, topic) = (message, consumer, consumer.topic.name)
+        (deliveryCount, sequence) = (numbers.deliveryCount, numbers.sequence)
+        consumerSequence = numbers.consumerSequence
+        (time, pending) = (UnixTime(nanoseconds: numbers.time), numbers.pending)
+        noteReceived(by: consumer.topic.jetStream.client)
     }
 
     /// The subject that the message was published to.
@@ -62,7 +47,7 @@ public struct TopicMessage: Sendable {
     /// The headers, which are parsed on each access.
     public var headers: Headers { message.headers }
     /// The ID by which the topic recognizes duplicates, if the message has one.
-    public var id: String? { headers["Nats-Msg-Id"] }
+    public var id: String? { header("Nats-Msg-Id") }
 
     /// When the event happened, if the publisher has set ``PublishOptions/eventTime``.
     public var eventTime: UnixTime? {
@@ -78,6 +63,11 @@ public struct TopicMessage: Sendable {
     public var deadLetter: DeadLetter? { DeadLetter(headers) }
 
     var size: Int { message.size }
+
+    /// Returns the first value of a header, without parsing the others.
+    func header(_ name: StaticString) -> String? {
+        Headers.value(of: name, in: message.headerBlock)
+    }
 
     // MARK: Answering
 

@@ -32,6 +32,25 @@ extension EndToEnd {
             }
         }
 
+        @Test func `both clients publish to a topic and read it`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            let url: String = "nats://127.0.0.1:\(cluster.nodes[0].port)"
+            print("| what | bytes | C | Swift | ratio |\n|---|---|---|---|---|")
+            for load in ["awaited", "pipelined", "pull", "ordered"] {
+                for size in Settings.isBench ? [128, 65_536] : [128] {
+                    let full: Int = load == "awaited" || size > 128 ? 5_000 : 500_000
+                    let count: String = String(Settings.isBench ? full : 20)
+                    let their: Double = try measure([inC.path, url, "\(load):\(size)", count])
+                    let our: Double = try measure([
+                        try Settings.binary(), "bench", "client", "-s", url, "--topic", load,
+                        "--size", String(size), "--messages", count,
+                    ])
+                    let shown: String = String(format: "%.2f", our / their)
+                    print("| \(load) | \(size) | \(Int(their)) | \(Int(our)) | \(shown) |")
+                }
+            }
+        }
+
         /// Returns messages per second.
         private func measure(_ arguments: [String]) throws -> Double {
             let command = try Command.run(arguments, within: .seconds(120))

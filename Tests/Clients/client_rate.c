@@ -1,6 +1,7 @@
 // Measures the C client in the way that `wiber bench client` measures the Swift client.
 //
-// Usage: client_rate URL pub|pubsub|stored COUNT [CA_FILE]. It prints the messages per second.
+// Usage: client_rate URL MODE[:SIZE] COUNT [CA_FILE]. It prints the messages per second.
+// The modes are pub, pubsub, stored, and the loads of `--topic`, which delete their stream.
 #include <nats/nats.h>
 #include <semaphore.h>
 #include <stdio.h>
@@ -11,6 +12,8 @@ static const char *subject = "bench.client";
 static long count;
 static long received;
 static sem_t finished;
+static char payload[1 << 20];
+static int size = 128;
 
 static void check(natsStatus status) {
     if (status == NATS_OK) return;
@@ -64,29 +67,91 @@ static jsCtx *create_stream(natsConnection *connection) {
     return stream;
 }
 
+static void fill(jsCtx *stream) {
+    for (long sent = 0; sent < count; sent++) {
+        check(js_PublishAsync(stream, subject, payload, size, NULL));
+    }
+    check(js_PublishAsyncComplete(stream, NULL));
+}
+
+static void publish_each(jsCtx *stream) {
+    for (long sent = 0; sent < count; sent++) {
+        check(js_Publish(NULL, stream, subject, payload, size, NULL, NULL));
+    }
+}
+
+static void pull(jsCtx *stream) {
+    natsSubscription *subscription;
+    check(js_PullSubscribe(&subscription, stream, subject, "bench", NULL, NULL, NULL));
+    // A larger batch of large messages would make the server drop a slow reader.
+    long batch = size > 8192 ? (8 << 20) / size : 1000;
+    while (received < count) {
+        natsMsgList list;
+        int wanted = count - received < batch ? count - received : batch;
+        check(natsSubscription_Fetch(&list, subscription, wanted, 60000, NULL));
+        for (int index = 0; index < list.Count; index++) {
+            natsMsg *message = list.Msgs[index];
+            check(++received < count ? natsMsg_Ack(message, NULL)
+                                     : natsMsg_AckSync(message, NULL, NULL));
+        }
+        natsMsgList_Destroy(&list);
+    }
+}
+
+static void read_in_order(jsCtx *stream) {
+    jsSubOptions options;
+    jsSubOptions_Init(&options);
+    options.Ordered = true;
+    natsSubscription *subscription;
+    check(js_Subscribe(&subscription, stream, subject, receive, NULL, NULL, &options, NULL));
+    check(natsSubscription_SetPendingLimits(subscription, -1, -1));
+    sem_wait(&finished);
+}
+
+// Runs one load on a temporary stream, and returns whether the mode names one.
+static bool measure_topic(const char *mode, natsConnection *connection) {
+    void (*load)(jsCtx *) = strcmp(mode, "awaited") == 0     ? publish_each
+                            : strcmp(mode, "pipelined") == 0 ? fill
+                            : strcmp(mode, "pull") == 0      ? pull
+                            : strcmp(mode, "ordered") == 0   ? read_in_order
+                                                             : NULL;
+    if (!load) return false;
+    jsCtx *stream = create_stream(connection);
+    if (load == pull || load == read_in_order) fill(stream);
+    int64_t start = nats_NowInNanoSeconds();
+    load(stream);
+    printf("%.0f\n", count * 1e9 / (nats_NowInNanoSeconds() - start));
+    check(js_DeleteStream(stream, "bench", NULL, NULL));
+    return true;
+}
+
 int main(int argc, char **argv) {
     if (argc != 4 && argc != 5) {
-        printf("Usage: client_rate URL pub|pubsub|stored COUNT [CA_FILE]\n");
+        printf("Usage: client_rate URL pub|pubsub|stored|awaited|pipelined|pull|ordered[:SIZE]"
+               " COUNT [CA_FILE]\n");
         return 64;
     }
     count = atol(argv[3]);
+    char *colon = strchr(argv[2], ':');
+    if (colon) *colon = 0, size = atoi(colon + 1);
+    if (size < 0 || size > (int)sizeof payload) check(NATS_INVALID_ARG);
+    memset(payload, 'x', size);
+    sem_init(&finished, 0, 0);
     int subscribes = strcmp(argv[2], "pubsub") == 0;
     natsConnection *publisher = connect_to(argv[1], argv[4]);
+    if (measure_topic(argv[2], publisher)) return 0;
     natsConnection *subscriber = connect_to(argv[1], argv[4]);
     jsCtx *stream = strcmp(argv[2], "stored") == 0 ? create_stream(publisher) : NULL;
-    sem_init(&finished, 0, 0);
     if (subscribes) {
         natsSubscription *subscription;
         check(natsConnection_Subscribe(&subscription, subscriber, subject, receive, NULL));
         check(natsSubscription_SetPendingLimits(subscription, -1, -1));
         check(natsConnection_Flush(subscriber));
     }
-    char payload[128];
-    memset(payload, 'x', sizeof payload);
     int64_t start = nats_NowInNanoSeconds();
     for (long sent = 0; sent < count; sent++) {
-        check(stream ? js_PublishAsync(stream, subject, payload, sizeof payload, NULL)
-                     : natsConnection_Publish(publisher, subject, payload, sizeof payload));
+        check(stream ? js_PublishAsync(stream, subject, payload, size, NULL)
+                     : natsConnection_Publish(publisher, subject, payload, size));
     }
     if (stream) check(js_PublishAsyncComplete(stream, NULL));
     check(natsConnection_Flush(publisher));

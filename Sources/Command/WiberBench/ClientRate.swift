@@ -4,11 +4,12 @@ package import WiberClient
 package enum ClientRate {
     private static let subject = "bench.client"
 
-    /// Publishes `count` messages of 128 bytes, and returns the messages per second.
+    /// Publishes `count` messages of `size` bytes, and returns the messages per second.
     ///
     /// With a subscriber, the time ends when it has received the last message.
     package static func measure(
         _ count: Int,
+        size: Int,
         _ publisher: WiberClient,
         subscriber: WiberClient?
     ) async throws -> Int {
@@ -18,7 +19,7 @@ package enum ClientRate {
         )
         let start = ContinuousClock.now
         async let reception: Void = receive(count, from: subscription)
-        let payload = Payload([UInt8](repeating: 120, count: 128))
+        let payload = Payload([UInt8](repeating: 120, count: size))
         for _ in 0..<count { try await publisher.publish(subject, payload) }
         try await publisher.flush()
         try await reception

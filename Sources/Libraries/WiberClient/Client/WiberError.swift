@@ -61,15 +61,17 @@ public struct WiberError: Error, Sendable, CustomStringConvertible {
         public static let consumerNotFound = Code(rawValue: "consumerNotFound")
         /// The topic has no such message.
         public static let messageNotFound = Code(rawValue: "messageNotFound")
-        /// The job whose result was awaited is dead or canceled.
+        /// The job whose result was awaited is dead or canceled, or the workflow is stuck or canceled.
         public static let jobFailed = Code(rawValue: "jobFailed")
         /// The name is already in use, with other settings.
         public static let alreadyExists = Code(rawValue: "alreadyExists")
         /// The condition of a write does not hold, because of another write.
+        ///
+        /// A workflow also refuses a job with it, after a later step has started or after a cancel.
         public static let conflict = Code(rawValue: "conflict")
         /// The message exceeds the size limit of the server or the topic.
         public static let tooLarge = Code(rawValue: "tooLarge")
-        /// The topic has reached a limit, and refuses new messages.
+        /// The topic refuses new messages at a limit, or the workflows of a queue have used up their memory.
         public static let full = Code(rawValue: "full")
         /// The topic is read-only.
         public static let sealed = Code(rawValue: "sealed")

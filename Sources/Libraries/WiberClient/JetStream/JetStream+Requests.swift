@@ -76,7 +76,7 @@ extension JetStream {
             let bytes = reply.payload.bytes
             guard
                 let json = JSON(object: bytes)
-                    ?? JSON(object: RawFields(Queue.Job.Status.rawNames, in: bytes).rest)
+                    ?? JSON(object: RawFields(Queue.Job.Status.rawNames + ["jobs"], in: bytes).rest)
             else {
                 throw WiberError.unexpected(reply.payload.bytes).afterSending
             }
@@ -193,6 +193,8 @@ extension WiberError {
             case (10_060, _), (10_070, _), (10_071, _), (10_164, _): .conflict
             case (10_054, _), (10_097, _): .tooLarge
             case (10_077, _) where text.hasPrefix("maximum"): .full
+            case (19_001, _): .conflict
+            case (19_002, _): .full
             case (10_109, _): .sealed
             case (10_039, _), (10_076, _): .unsupported
             case (Self.duplicateInProgressCode, _), (_, 429), (_, 503): .unavailable

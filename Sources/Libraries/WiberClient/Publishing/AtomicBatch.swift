@@ -1,7 +1,8 @@
 /// Messages for one topic that are stored together or not at all.
 ///
 /// The topic needs ``Topic/Configuration/allowsAtomicBatches``. On Wiber, a batch has at most 1,000
-/// messages and 8 MiB. Pass it to ``JetStream/commit(_:)``.
+/// messages and 8 MiB. Pass it to ``JetStream/commit(_:)``. For jobs, use
+/// ``Queue/add(contentsOf:)``.
 public struct AtomicBatch: Sendable {
     struct Entry: Sendable {
         let subject: String

@@ -14,11 +14,33 @@ extension JetStream {
     ///   allow batches. With ``WiberError/mayBeStored``, the topic has either all messages or none.
     @discardableResult
     public func commit(_ batch: AtomicBatch) async throws -> ClosedRange<UInt64> {
-        var restarts = 0
-        return try await retrying(.singleWrite) { deadline in
+        let receipt = try await store(batch, .singleWrite, pipelines: false)
+        let (end, others): (UInt64, UInt64) = (receipt.sequence, UInt64(batch.count - 1))
+        guard end > others else { throw WiberError.partialBatch }
+        return end - others...end
+    }
+
+    /// Stores a batch, and returns the acknowledgement of its last message.
+    ///
+    /// With `pipelines`, only the first and the last message wait for replies. The last one then
+    /// finds the batch incomplete if another was refused, and the next try learns the reason.
+    func store(
+        _ batch: AtomicBatch,
+        _ effect: Effect,
+        pipelines: Bool
+    ) async throws -> PublishReceipt {
+        var restarts: Int = 0
+        var patience: Duration? = effect == .repeatableWrite ? Self.firstResendDelay : nil
+        return try await retrying(effect) { deadline in
             do {
-                return try await send(batch, until: deadline)
+                let last = try await stage(
+                    allButLastOf: batch,
+                    pipelines: pipelines && restarts == 0,
+                    until: deadline
+                )
+                return try await attempt(last, until: deadline, patience: patience)
             } catch var error as WiberError {
+                if error.code == .timeout { patience = patience.map { $0 * 2 } }
                 if error.serverCode == WiberError.batchIncompleteCode,
                     restarts < Self.batchRestartsMax
                 {
@@ -30,21 +52,24 @@ extension JetStream {
         }
     }
 
-    private func send(
-        _ batch: AtomicBatch,
+    /// Sends the messages that precede the commit, and returns the commit.
+    private func stage(
+        allButLastOf batch: AtomicBatch,
+        pipelines: Bool,
         until deadline: ContinuousClock.Instant
-    ) async throws -> ClosedRange<UInt64> {
-        var messages = try batch.publications(from: client)
+    ) async throws -> Publication {
+        var messages: [Publication] = try batch.publications(from: client)
         guard let last = messages.popLast() else {
             throw WiberError(.invalidArgument, "A batch needs at least one message.")
         }
-        for message in messages { try await stage(message, until: deadline) }
-        let end = try await attempt(last, until: deadline, patience: nil).sequence
-        guard end > messages.count else {
-            throw WiberError(.protocolViolation, "The server stored only a part of the batch.")
-                .afterSending
+        for (index, message) in messages.enumerated() {
+            if pipelines, index > 0 {
+                try await client.connection.send(message.message, replyTo: nil, until: deadline)
+            } else {
+                try await stage(message, until: deadline)
+            }
         }
-        return end - UInt64(messages.count)...end
+        return last
     }
 
     /// Sends a message that the server keeps aside until the commit.
@@ -77,6 +102,9 @@ extension WiberError {
     static let batchTooLargeCode = 10_199
     fileprivate static let batchIncompleteCode = 10_176
     private static let batchDuplicateCode = 10_201
+
+    static let partialBatch: WiberError =
+        WiberError(.protocolViolation, "The server stored only a part of the batch.").afterSending
 
     fileprivate var explainedForBatch: WiberError {
         var error = self

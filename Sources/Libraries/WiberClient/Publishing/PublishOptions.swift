@@ -29,6 +29,19 @@ public struct PublishOptions: Sendable {
     /// The ID is free again as soon as the job is done, canceled or dead. ``id`` then only protects
     /// against a repeated request. Other topics store it as an ordinary header.
     public var uniqueID: String?
+    /// The ID of a job that takes the place of the unfinished job of its key with that ID.
+    ///
+    /// If that job is running, the new one waits for its end. A job cannot also have a ``uniqueID``
+    /// or a ``workflow``.
+    public var replaceID: String?
+    /// The name of the job's ``Workflow``, which also needs a ``step``.
+    public var workflow: String?
+    /// The job's step from 1, which keeps it blocked until the lower steps of its workflow are done.
+    public var step: Int?
+    /// Whether the job of a workflow also runs if a lower step is stuck or canceled.
+    public var runsAlways: Bool
+    /// The job's own limit of attempts, in place of that of its ``Queue``.
+    public var maxAttempts: Int?
     /// Whether the client sends the message again when it cannot know that it was stored.
     ///
     /// This relies on the topic's deduplication. With `false`, the client generates no ID.
@@ -66,6 +79,11 @@ public struct PublishOptions: Sendable {
     public init(
         id: String? = nil,
         uniqueID: String? = nil,
+        replaceID: String? = nil,
+        workflow: String? = nil,
+        step: Int? = nil,
+        runsAlways: Bool = false,
+        maxAttempts: Int? = nil,
         retries: Bool = true,
         delay: Delay? = nil,
         expires: Delay? = nil,
@@ -80,6 +98,11 @@ public struct PublishOptions: Sendable {
     ) {
         self.id = id
         self.uniqueID = uniqueID
+        self.replaceID = replaceID
+        self.workflow = workflow
+        self.step = step
+        self.runsAlways = runsAlways
+        self.maxAttempts = maxAttempts
         self.retries = retries
         self.delay = delay
         self.expires = expires
@@ -91,6 +114,13 @@ public struct PublishOptions: Sendable {
         self.expectedLastSequence = expectedLastSequence
         self.expectedLastSubjectSequence = expectedLastSubjectSequence
         self.expectedLastID = expectedLastID
+    }
+
+    /// The name of an option without which another NATS server would deliver the message too early.
+    var featureOfWiber: String? {
+        if delay != nil { return "A delay" }
+        if workflow != nil { return "A workflow" }
+        return replaceID == nil ? nil : "Replacing a job"
     }
 
     /// Returns the headers with those that express the options.
@@ -109,7 +139,10 @@ public struct PublishOptions: Sendable {
             ("Nats-Expected-Last-Msg-Id", expectedLastID),
             ("Wiber-Event-Time", eventTime?.description), (Delay.header, delay?.text),
             ("Wiber-Priority", priority?.rawValue), ("Wiber-Unique-Id", uniqueID),
-            ("Wiber-Expires", expires?.text),
+            ("Wiber-Expires", expires?.text), ("Wiber-Replace-Id", replaceID),
+            ("Wiber-Workflow", workflow), ("Wiber-Step", step?.description),
+            ("Wiber-Always", runsAlways ? "true" : nil),
+            ("Wiber-Max-Attempts", maxAttempts?.description),
         ]
         for case (let name, let value?) in values { headers[name] = value }
         return headers

@@ -10,10 +10,20 @@ public struct PublishReceipt: Sendable, Hashable {
     public let sequence: UInt64
     /// Whether the topic already had the message, which a retry by the client can also cause.
     public let isDuplicate: Bool
+    /// Whether the job has taken the place of another, because of ``PublishOptions/replaceID``.
+    public let isReplacement: Bool
     /// The ID by which a ``Queue`` finds the job; it has no meaning for any other topic.
     public let jobID: String
     /// The new value, if the message has changed a counter.
     let counterValue: String?
+    /// The numbers of messages, if the message has committed a batch.
+    let batch: BatchCounts?
+
+    struct BatchCounts: Sendable, Hashable {
+        let all: Int
+        let duplicates: Int
+        let replaced: Int
+    }
 }
 
 /// A message on its way to a topic.
@@ -32,16 +42,16 @@ struct Publication {
     ) throws {
         try Subjects.validate(subject)
         // Another server would ignore the header, and deliver the message at once.
-        guard options.delay == nil || client.server.isWiber else {
+        if let feature = options.featureOfWiber, !client.server.isWiber {
             throw WiberError(
                 .unsupported,
-                "A delay needs Wiber, but the server at \(client.server.address) is another NATS"
+                "\(feature) needs Wiber, but the server at \(client.server.address) is another NATS"
                     + " server."
             )
         }
         let allHeaders = try options.applied(to: headers)
         message = try client.outgoing(subject, payload, allHeaders)
-        id = allHeaders["Wiber-Unique-Id"] ?? allHeaders["Nats-Msg-Id"]
+        id = allHeaders.jobID
         isRepeatable = options.retries
         self.client = client
     }
@@ -68,8 +78,16 @@ struct Publication {
             topic: topic,
             sequence: sequence,
             isDuplicate: ack["duplicate"].flag ?? false,
+            isReplacement: ack["replaced"].flag ?? false,
             jobID: reply.headers["Wiber-Job-Id"] ?? id ?? "@\(sequence)",
-            counterValue: ack["val"].text
+            counterValue: ack["val"].text,
+            batch: ack["count"].count.map { count in
+                PublishReceipt.BatchCounts(
+                    all: count,
+                    duplicates: ack["duplicates"].count ?? 0,
+                    replaced: ack["replaced_jobs"].count ?? 0
+                )
+            }
         )
     }
 }

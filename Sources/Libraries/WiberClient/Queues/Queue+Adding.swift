@@ -7,7 +7,7 @@ extension Queue {
     ///   - subject: By default, the queue's name and then the key. Any other subject must have the
     ///     key in the place where the queue reads it.
     ///   - headers: Headers for the worker.
-    ///   - options: The job's ID, delay, deadline and priority.
+    ///   - options: The job's ID, delay, deadline, priority, workflow and limit of attempts.
     /// - Returns: The job's handle, which for a duplicate ID is that of the earlier job.
     /// - Throws: The errors of ``JetStream/publish(_:_:headers:options:)``.
     @discardableResult
@@ -18,10 +18,8 @@ extension Queue {
         headers: Headers = Headers(),
         options: PublishOptions = PublishOptions()
     ) async throws -> Job {
-        try Self.validate(key)
-        var options = options
-        options.expectedTopic = name
-        let subject = subject ?? key.map { "\(name).\($0)" } ?? name
+        let new = JobDraft(payload, key: key, subject: subject, headers: headers, options: options)
+        let (subject, options) = try address(new)
         let receipt = try await topic.jetStream
             .publish(subject, payload, headers: headers, options: options)
         return try job(receipt.jobID, key: key)
@@ -68,11 +66,8 @@ extension Queue.Job {
         let status = try await status(waitingUpTo: timeout)
         let name = "Job \(id) of queue \(queue.name)"
         switch status.state {
-        case .done where status.isResultDropped:
-            let text =
-                "\(name) is done, but its result was too large, was erased or has found no space."
-            throw WiberError(.messageNotFound, text)
-        case .done: return status.result ?? status.resultBytes ?? "null"
+        case .done where status.isResultDropped: throw Status.droppedResult(of: name)
+        case .done: return status.resultOrNull
         case .dead:
             throw WiberError(.jobFailed, "\(name) is dead: \(status.lastError ?? "no error given")")
         case .canceled: throw WiberError(.jobFailed, "\(name) was canceled.")

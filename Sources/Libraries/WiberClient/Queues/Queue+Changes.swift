@@ -1,7 +1,7 @@
 extension Queue {
     /// The result of canceling or retrying many jobs.
     public struct Changes: Sendable, Hashable {
-        /// The number of jobs that were canceled, or were made due.
+        /// The number of jobs that were canceled, made due or skipped.
         public internal(set) var changed: UInt64 = 0
         /// The number of running jobs that get no further attempt, in addition to ``changed``.
         public internal(set) var canceling: UInt64 = 0
@@ -32,9 +32,15 @@ extension Queue {
 
     private func change(_ verb: String, _ state: Job.State?, _ key: String?) async throws -> Changes
     {
+        let selection: JSON = state.map { ["state": JSON($0.rawValue)] } ?? ["all": true]
+        return try await change(verb, selecting: selection, key: key)
+    }
+
+    /// Changes the selected jobs page by page.
+    func change(_ verb: String, selecting selection: JSON, key: String?) async throws -> Changes {
         try Self.validate(key)
         let endpoint = try endpoint(verb, key: key)
-        var query: JSON = state.map { ["state": JSON($0.rawValue)] } ?? ["all": true]
+        var query: JSON = selection
         var total = Changes()
         var position: UInt64 = 0
         while true {

@@ -27,12 +27,10 @@ extension Queue {
         ///
         /// - Throws: The errors of ``status()``.
         public func status(waitingUpTo timeout: Duration) async throws -> Status {
-            let end = ContinuousClock.now + min(timeout, .seconds(100 * 365 * 86_400))
-            while true {
-                let wait = min(max(end - .now, .zero), .seconds(30))
-                let status = try await send("INFO", .read, ["wait": JSON(wait)], waiting: wait)
-                let isFinal = [.done, .canceled, .dead, .unknown].contains(status.state)
-                if isFinal || .now >= end { return status }
+            try await Queue.poll(upTo: timeout) { wait in
+                try await send("INFO", .read, ["wait": JSON(wait)], waiting: wait)
+            } until: { status in
+                [.done, .canceled, .dead, .unknown].contains(status.state)
             }
         }
 
@@ -44,6 +42,17 @@ extension Queue {
         /// - Throws: The errors of ``status()``.
         @discardableResult
         public func cancel() async throws -> Status { try await send("CANCEL", .repeatableWrite) }
+
+        /// Lets the job's workflow go on as if the job were done, and returns the status after that.
+        ///
+        /// Repeating a skip is safe.
+        ///
+        /// - Throws: The errors of ``status()``. The server also refuses a job that is running,
+        ///   canceled or unknown, or that has no workflow.
+        @discardableResult
+        public func skip() async throws -> Status {
+            try await send("CANCEL", .repeatableWrite, ["skip": true])
+        }
 
         /// Makes the job due now or sends a dead job back, and returns the status after that.
         ///
@@ -116,6 +125,8 @@ extension Queue.Job {
         /// The state's name.
         public var description: String { rawValue }
 
+        /// The job waits for the lower steps of its workflow, or for the job that it replaces.
+        public static let blocked = State(rawValue: "blocked")
         /// The job is not due yet.
         public static let delayed = State(rawValue: "delayed")
         /// The job waits for a worker.
@@ -138,6 +149,8 @@ extension Queue.Job {
 
     /// A description of a job that was true at some moment during its request.
     public struct Status: Sendable {
+        /// The job's ID.
+        public let id: String
         /// The stage of the job's life.
         public let state: State
         /// The subject to which the job was published, while the job is stored.
@@ -168,6 +181,18 @@ extension Queue.Job {
         public let isErrorDropped: Bool
         /// Whether an unknown job is known to have existed, so that it may have run.
         public let isRemoved: Bool
+        /// The name of the job's ``Workflow``, if it has one.
+        public let workflow: String?
+        /// The job's step in that workflow.
+        public let step: Int?
+        /// Whether the job also runs if a lower step is stuck or canceled.
+        public let runsAlways: Bool
+        /// Whether the job is done only because it was skipped.
+        public let isSkipped: Bool
+        /// The reason why the job is blocked, for people.
+        public let blockedBy: String?
+        /// The duration of a finished job's last attempt, if the queue knows it.
+        public let runTime: Duration?
         /// After an erasure, the copies of the job that may remain.
         public let warning: String?
 
@@ -177,6 +202,7 @@ extension Queue.Job {
 
         init?(_ json: JSON, in response: Payload = Payload()) {
             guard let name = json["state"].text else { return nil }
+            id = json["id"].text ?? ""
             state = State(rawValue: name)
             subject = json["subject"].text
             attempts = json["attempts"].number
@@ -194,7 +220,32 @@ extension Queue.Job {
             lastError = json["last_error"].text
             isErrorDropped = json["error_dropped"].flag ?? false
             isRemoved = json["removed"].flag ?? false
+            workflow = json["workflow"].text
+            step = json["step"].count
+            runsAlways = json["always"].flag ?? false
+            isSkipped = json["skipped"].flag ?? false
+            blockedBy = json["blocked_by"].text
+            runTime = json["run_time"].duration
             warning = json["warning"].text
+        }
+
+        /// Parses one element of a list.
+        init(element: Payload) throws {
+            guard let json = JSON(object: RawFields(Self.rawNames, in: element.bytes).rest),
+                let status = Status(json, in: element)
+            else { throw WiberError.unexpected(element.bytes) }
+            self = status
+        }
+
+        /// The result of a job that is done, which is `null` in JSON without one.
+        var resultOrNull: Payload { result ?? resultBytes ?? "null" }
+
+        /// Returns the error for a job that is done, but whose result was dropped.
+        static func droppedResult(of job: String) -> WiberError {
+            WiberError(
+                .messageNotFound,
+                "\(job) is done, but its result was too large, was erased or has found no space."
+            )
         }
     }
 }

@@ -28,11 +28,28 @@ public struct Queue: Sendable {
 
     /// Returns the endpoint of a request about the jobs of one key, or of all keys.
     func endpoint(_ verb: String, key: String?) throws -> String {
-        // Another server would leave the request unanswered.
+        try requireWiber()
+        return "JOB.\(verb).\(name)" + (key.map { ".\($0)" } ?? "")
+    }
+
+    func requireWiber() throws {
+        // Another server would leave a request unanswered.
         guard topic.jetStream.client.server.isWiber else {
             throw WiberError(.unsupported, "Job queues need Wiber, not another NATS server.")
         }
-        return "JOB.\(verb).\(name)" + (key.map { ".\($0)" } ?? "")
+    }
+
+    /// Repeats a request that waits on the server, until its response is final or the time is up.
+    static func poll<Response>(
+        upTo timeout: Duration,
+        _ request: (_ wait: Duration) async throws -> Response,
+        until isFinal: (Response) -> Bool
+    ) async throws -> Response {
+        let end = ContinuousClock.now + min(timeout, .seconds(100 * 365 * 86_400))
+        while true {
+            let response: Response = try await request(min(max(end - .now, .zero), .seconds(30)))
+            if isFinal(response) || .now >= end { return response }
+        }
     }
 
     static func validate(_ key: String?) throws {

@@ -2,6 +2,8 @@
 struct RawFields {
     /// The JSON of each field that was found.
     private(set) var values: [String: Payload] = [:]
+    /// The JSON of each element, if the bytes are an array.
+    private(set) var elements: [Payload] = []
     /// The response with `null` in their places.
     private(set) var rest: [UInt8] = []
 
@@ -9,6 +11,7 @@ struct RawFields {
     init(_ names: [String], in bytes: [UInt8]) {
         var (depth, isInText, isEscaped) = (0, false, false)
         var (fieldStart, valueStart, copied) = (0, 0, 0)
+        let isArray: Bool = bytes.first == UInt8(ascii: "[")
         for (index, byte) in bytes.enumerated() {
             let letter = Unicode.Scalar(byte)
             if depth == 1, !isInText, letter == "," || letter == "}", fieldStart < valueStart,
@@ -18,6 +21,9 @@ struct RawFields {
                 rest += bytes[copied..<valueStart] + "null".utf8
                 copied = index
                 fieldStart = index
+            }
+            if isArray, depth == 1, !isInText, letter == "," || letter == "]", fieldStart < index {
+                elements.append(Payload(bytes[fieldStart..<index]))
             }
             switch letter {
             case _ where isEscaped: isEscaped = false

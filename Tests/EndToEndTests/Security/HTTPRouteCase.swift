@@ -47,7 +47,7 @@ struct HTTPRouteCase {
     var request: String {
         [
             "name": name, "source": "spare", "sequence": "1", "consumer": "billing", "key": "pin",
-            "id": "none", "object": "copy", "schedule": "nightly",
+            "id": "none", "object": "copy", "schedule": "nightly", "workflow": "none",
         ]
         .reduce(route) { $0.replacing("{\($1.key)}", with: $1.value) } + query
     }
@@ -118,6 +118,9 @@ struct HTTPRouteCase {
         Self("GET /api/queues/{name}/jobs", name: "mail", status: 404),
         Self("GET /api/queues/{name}/jobs/{id}", name: "mail", status: 404),
         Self("GET /api/queues/{name}/jobs/{id}/message", name: "mail", status: 404),
+        Self("GET /api/queues/{name}/workflows", name: "mail", status: 404),
+        Self("GET /api/queues/{name}/workflows/{workflow}", name: "mail", status: 404),
+        Self("GET /api/queues/{name}/workflows/{workflow}/results", name: "mail", status: 404),
         Self("GET /api/queues/{name}/workers", name: "mail", status: 404),
         Self("GET /api/queues/{name}/moves", name: "mail", status: 404),
         Self("GET /api/queues/{name}/keys", name: "mail", status: 404, isDenied: true),
@@ -217,6 +220,30 @@ struct HTTPRouteCase {
             body: #"{"delay":"1h"}"#
         ),
         Self("POST /api/queues/{name}/jobs/{id}/erase", name: "mail", query: "?key=pin"),
+        Self(
+            "POST /api/queues/{name}/jobs/{id}/skip",
+            name: "mail",
+            query: "?key=pin",
+            status: 400
+        ),
+        Self(
+            "POST /api/queues/{name}/workflows/{workflow}/retry",
+            name: "mail",
+            query: "?key=pin",
+            status: 400
+        ),
+        Self(
+            "POST /api/queues/{name}/workflows/{workflow}/skip",
+            name: "mail",
+            query: "?key=pin",
+            status: 400
+        ),
+        Self(
+            "POST /api/queues/{name}/workflows/{workflow}/cancel",
+            name: "mail",
+            query: "?key=pin",
+            status: 400
+        ),
         Self("POST /api/queues/{name}/retry", name: "mail", body: #"{"state":"dead"}"#),
         Self("POST /api/queues/{name}/cancel", name: "mail", body: #"{"key":"pin"}"#),
         Self("POST /api/queues/{name}/moves", name: "mail", status: 400),

@@ -24,6 +24,20 @@ import WiberOperations
         #expect(requests.map(\.from) == [0, 40] && requests.map(\.before) == [0, 99])
     }
 
+    @Test func `a skip of a workflow names it on each page, and selects no other jobs`()
+        async throws
+    {
+        var requests: [JobRequest] = []
+        _ = try await JobSelection(in: "shop", workflow: "orders/17", key: "acme", skips: true)
+            .change(with: .jobCancel) { call in
+                #expect(call.subject == "JOB.CANCEL.shop.acme")
+                requests.append(try JobRequest.table.decode(call.payload))
+                return Self.page(next: requests.count == 1 ? 40 : 0)
+            }
+        #expect(requests.map(\.workflow) == ["orders/17", "orders/17"])
+        #expect(requests.allSatisfy { $0.skips && !$0.isForMany })
+    }
+
     @Test func `an interrupted change of many jobs says how far it got`() async {
         var isFirst = true
         let error = await #expect(throws: ClientError.self) {

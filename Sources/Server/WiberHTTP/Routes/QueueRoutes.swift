@@ -68,6 +68,8 @@ struct QueueRoutes: Sendable {
         addJobs(to: router)
         addChanges(to: router)
         addSelections(to: router)
+        addWorkflows(to: router)
+        addWorkflowChanges(to: router)
         for row in API.groups.flatMap(\.rows) {
             guard let endpoint = row.endpoint else { continue }
             router.respond(toRow: row) { try await pass($0, of: row, to: endpoint) }
@@ -83,14 +85,7 @@ struct QueueRoutes: Sendable {
             }
         }
         router.respond(to: API.queues.job) { call in
-            guard let wait = DurationText.parse((call.query("wait") ?? "0s").utf8)?.nanoseconds,
-                wait <= JobRequest.waitMax
-            else {
-                throw APIFailure(
-                    .badArguments,
-                    "Invalid `wait`: use a duration such as 30s, up to 2m."
-                )
-            }
+            let wait: UInt64 = try Self.wait(call)
             return try await respond(to: call) {
                 try Self.job(.jobInfo, call, wait: wait, wantsTask: $0)
             }
@@ -125,6 +120,12 @@ struct QueueRoutes: Sendable {
             Caller.current.created.withLock { $0 = key }
             return try Self.job(.jobReschedule, call, delay: delay)
         }
+        add(API.queues.skip, to: router) { call in
+            _ = try await call.body()
+            let key: String? = call.query("key")
+            Caller.current.created.withLock { $0 = key }
+            return try Self.job(.jobCancel, call, skips: true)
+        }
         let changes = [
             (API.queues.cancel, Endpoint.jobCancel), (API.queues.retry, .jobRetry),
             (API.queues.erase, .jobErase),
@@ -148,15 +149,72 @@ struct QueueRoutes: Sendable {
                 let filter = try await call.body()
                 Caller.current.created.withLock { $0 = filter.key }
                 let state = filter.state.flatMap { JobState(rawValue: $0.rawValue) }
-                let total = try await JobSelection(in: call.name, state: state, key: filter.key)
-                    .change(with: endpoint) { try await reply(to: $0) }
-                return JobChangeCounts(
-                    changed: total.changed,
-                    canceling: total.canceling,
-                    skipped: total.skipped
-                )
+                let jobs = JobSelection(in: call.name, state: state, key: filter.key)
+                return try await change(jobs, with: endpoint)
             }
         }
+    }
+
+    private func addWorkflows(to router: APIRouter) {
+        add(API.workflows.list, to: router) { call in
+            var query: JobQuery = JobQuery()
+            query.workflows = WorkflowFilter(rawValue: call.query("state") ?? "all")
+            guard query.workflows != nil else {
+                let text: String = "Invalid `state`: use all, running, stuck, done or canceled."
+                throw APIFailure(.badArguments, text)
+            }
+            query.from = try Self.number("from", call) ?? query.from
+            query.limit = try Self.number("limit", call) ?? query.limit
+            return try .workflows(query, key: call.query("key"), in: call.name)
+        }
+        add(API.workflows.info, to: router) { call in
+            var request: JobRequest = JobRequest()
+            request.workflow = call["workflow"]
+            request.wait = try Self.wait(call)
+            request.from = try Self.number("from", call) ?? 0
+            return try .workflow(request, key: call.query("key"), in: call.name)
+        }
+        add(API.workflows.results, to: router) { call in
+            var request: JobRequest = JobRequest()
+            request.workflow = call["workflow"]
+            request.step = try Self.number("step", call) ?? 0
+            request.from = try Self.number("from", call) ?? 0
+            request.limit = try Self.number("limit", call) ?? 0
+            return try .results(request, key: call.query("key"), in: call.name)
+        }
+    }
+
+    private func addWorkflowChanges(to router: APIRouter) {
+        let changes: [(Route<EmptyRequest, JobChangeCounts>, Endpoint, skips: Bool)] = [
+            (API.workflows.retry, .jobRetry, false), (API.workflows.skip, .jobCancel, true),
+            (API.workflows.cancel, .jobCancel, false),
+        ]
+        for (route, endpoint, skips) in changes {
+            router.on(route) { call in
+                _ = try await call.body()
+                let key: String? = call.query("key")
+                Caller.current.created.withLock { $0 = key }
+                let jobs: JobSelection = JobSelection(
+                    in: call.name,
+                    workflow: call["workflow"],
+                    key: key,
+                    skips: skips
+                )
+                return try await change(jobs, with: endpoint)
+            }
+        }
+    }
+
+    private func change(
+        _ jobs: JobSelection,
+        with endpoint: Endpoint
+    ) async throws -> JobChangeCounts {
+        let total: JobChanges = try await jobs.change(with: endpoint) { try await reply(to: $0) }
+        return JobChangeCounts(
+            changed: total.changed,
+            canceling: total.canceling,
+            skipped: total.skipped
+        )
     }
 
     /// Answers a route that only passes a request on.
@@ -264,7 +322,8 @@ struct QueueRoutes: Sendable {
         _ call: APICall<Body>,
         delay: Delay? = nil,
         wait: UInt64 = 0,
-        wantsTask: Bool = false
+        wantsTask: Bool = false,
+        skips: Bool = false
     ) throws -> QueueCall<JobStatus> {
         try .job(
             endpoint,
@@ -274,8 +333,30 @@ struct QueueRoutes: Sendable {
             created: created(call),
             delay: delay,
             wait: wait,
-            wantsTask: wantsTask
+            wantsTask: wantsTask,
+            skips: skips
         )
+    }
+
+    /// Returns the query's `wait` in nanoseconds; 0 if it has none.
+    private static func wait(_ call: APICall<NoBody>) throws(APIFailure) -> UInt64 {
+        guard let wait = DurationText.parse((call.query("wait") ?? "0s").utf8)?.nanoseconds,
+            wait <= JobRequest.waitMax
+        else {
+            throw APIFailure(.badArguments, "Invalid `wait`: use a duration such as 30s, up to 2m.")
+        }
+        return wait
+    }
+
+    private static func number(
+        _ name: String,
+        _ call: APICall<NoBody>
+    ) throws(APIFailure) -> UInt64? {
+        guard let text = call.query(name) else { return nil }
+        guard let number = UInt64(text) else {
+            throw APIFailure(.badNumber, "Invalid `\(name)`: expected a whole number.")
+        }
+        return number
     }
 
     private static func created<Body>(_ call: APICall<Body>) throws(APIFailure) -> Timestamp? {
@@ -302,12 +383,9 @@ struct QueueRoutes: Sendable {
                 + " canceled."
             throw APIFailure(.badArguments, text)
         }
-        guard let from = UInt64(call.query("from") ?? "0"),
-            let limit = UInt64(call.query("limit") ?? "\(query.limit)")
-        else { throw APIFailure(.badNumber, "Invalid `from` or `limit`: expected whole numbers.") }
         query.state = state
-        query.from = from
-        query.limit = limit
+        query.from = try number("from", call) ?? query.from
+        query.limit = try number("limit", call) ?? query.limit
         return query
     }
 }

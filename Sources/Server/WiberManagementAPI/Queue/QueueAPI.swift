@@ -181,6 +181,14 @@ package struct QueueAPI: Sendable {
         reply: JobStatus.table,
         query: [QueueAPI.key, QueueAPI.created]
     )
+    package let skip: Route<EmptyRequest, JobStatus> = Route(
+        .post,
+        "/api/queues/{name}/jobs/{id}/skip",
+        "Lets a job's workflow go on without it.",
+        access: .write,
+        reply: JobStatus.table,
+        query: [QueueAPI.key, QueueAPI.created]
+    )
     package let reschedule = Route<DelayChange, JobStatus>(
         .post,
         "/api/queues/{name}/jobs/{id}/reschedule",

@@ -89,7 +89,9 @@ package struct JobReceipt: Document {
 
 /// The jobs to cancel or to retry, for which at least one field is needed.
 package struct JobFilter: RequestDocument {
-    package enum State: String, NamedCases { case delayed, waiting, running, retrying, dead }
+    package enum State: String, NamedCases {
+        case blocked, delayed, waiting, running, retrying, dead
+    }
 
     package static let example = #"{"state":"dead","key":"acme"}"#
 

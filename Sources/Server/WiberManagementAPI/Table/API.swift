@@ -10,6 +10,7 @@ package enum API {
     package static let consumers = ConsumerAPI()
     package static let queues = QueueAPI()
     package static let schedules = ScheduleAPI()
+    package static let workflows: WorkflowAPI = WorkflowAPI()
     package static let plans = PlanAPI()
     package static let cluster = ClusterAPI()
     package static let monitoring = MonitoringAPI()
@@ -27,6 +28,7 @@ package enum API {
         ("Consumer", rows(of: consumers)),
         ("Queue", rows(of: queues)),
         ("Schedule", rows(of: schedules)),
+        ("Workflow", rows(of: workflows)),
         ("Plan", rows(of: plans)),
         ("Cluster", rows(of: cluster)),
         ("Monitoring", rows(of: monitoring)),

@@ -2,17 +2,26 @@ package import WiberJetStream
 import WiberManagementAPI
 import WiberNodeClient
 
-/// The jobs of a queue that have a state, a key or both.
+/// The jobs of a queue that have a state, a key or both, or that are in one workflow.
 package struct JobSelection: Sendable {
     private let queue: String
-    private let state: JobState?
+    private let firstRequest: JobRequest
     private let key: String?
 
     /// Creates a selection; without a state, it has all jobs to which a change applies.
     package init(in queue: String, state: JobState?, key: String?) {
-        self.queue = queue
-        self.state = state
-        self.key = key
+        var request: JobRequest = JobRequest()
+        request.state = state
+        request.isForAll = state == nil
+        (self.queue, self.key, firstRequest) = (queue, key, request)
+    }
+
+    /// Selects the jobs of a workflow; with `skips`, a cancel skips its failed jobs instead.
+    package init(in queue: String, workflow: String, key: String?, skips: Bool = false) {
+        var request: JobRequest = JobRequest()
+        request.workflow = workflow
+        request.skips = skips
+        (self.queue, self.key, firstRequest) = (queue, key, request)
     }
 
     /// Cancels or retries the jobs page by page, and returns the sums of all pages.
@@ -22,9 +31,7 @@ package struct JobSelection: Sendable {
         with endpoint: Endpoint,
         send: (QueueCall<JobChanges>) async throws -> JobChanges
     ) async throws -> JobChanges {
-        var request = JobRequest()
-        request.state = state
-        request.isForAll = state == nil
+        var request: JobRequest = firstRequest
         var total = JobChanges()
         while true {
             let page: JobChanges

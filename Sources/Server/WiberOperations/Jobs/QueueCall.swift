@@ -121,7 +121,7 @@ package struct QueueCall<Reply: Sendable>: Sendable {
 extension QueueCall<JobStatus> {
     /// Asks for or changes one job; only `JOB.RESCHEDULE` takes a delay.
     ///
-    /// Only `JOB.INFO` takes a wait, in nanoseconds.
+    /// Only `JOB.INFO` takes a wait, in nanoseconds, and only `JOB.CANCEL` skips.
     package static func job(
         _ endpoint: Endpoint,
         _ id: String,
@@ -130,7 +130,8 @@ extension QueueCall<JobStatus> {
         created: Timestamp? = nil,
         delay: Delay? = nil,
         wait: UInt64 = 0,
-        wantsTask: Bool = false
+        wantsTask: Bool = false,
+        skips: Bool = false
     ) throws -> Self {
         var request = JobRequest()
         request.id = id
@@ -138,6 +139,7 @@ extension QueueCall<JobStatus> {
         request.delay = delay?.text ?? ""
         request.wait = wait
         request.wantsTask = wantsTask
+        request.skips = skips
         return try Self(
             endpoint,
             queue,

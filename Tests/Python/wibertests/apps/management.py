@@ -15,7 +15,7 @@ from wibertests.rig.web import HTTPClient
 
 SETTINGS = "topics: [{ name: jobs }, { name: dead }]\nauthorization: { users: [{ user: u, token: u, role: admin }] }\n"
 ARGUMENTS = {"consumer": "workers", "sequence": 1, "key": "k", "object": "o", "source": "jobs", "id": "none"}
-ARGUMENTS |= {"schedule": "nightly"}
+ARGUMENTS |= {"schedule": "nightly", "workflow": "none"}
 QUERIES = {
     "/api/topics/{name}/search": "text=x",
     "/api/topics/{name}/messages": "last=jobs.a",

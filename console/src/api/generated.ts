@@ -82,6 +82,14 @@ export type Path =
   | ["queues", string | number, "series"]
   | ["queues", string | number, "settings"]
   | ["queues", string | number, "workers"]
+  | ["queues", string | number, "jobs", string | number, "skip"]
+  | ["queues", string | number, "schedules", string | number, "run"]
+  | ["queues", string | number, "workflows", string | number, "cancel"]
+  | ["queues", string | number, "workflows", string | number, "results"]
+  | ["queues", string | number, "workflows", string | number, "retry"]
+  | ["queues", string | number, "workflows", string | number, "skip"]
+  | ["queues", string | number, "workflows", string | number]
+  | ["queues", string | number, "workflows"]
   | ["queues", string | number]
   | ["queues"]
   | ["remotes"]
@@ -787,6 +795,7 @@ export interface JobChangeCounts {
 }
 
 export interface JobCountsDocument {
+  blocked?: number;
   delayed: number;
   waiting: number;
   running: number;
@@ -817,10 +826,16 @@ export interface JobDocument {
   source?: string;
   source_error?: string;
   task?: FrameworkTask;
+  workflow?: string;
+  step?: number;
+  always?: boolean;
+  skipped?: boolean;
+  blocked_by?: string;
+  run_time?: number;
   warning?: string;
 }
 
-export type JobDocumentState = "delayed" | "waiting" | "running" | "retrying" | "canceling" | "dead" | "done" | "canceled" | "unknown";
+export type JobDocumentState = "blocked" | "delayed" | "waiting" | "running" | "retrying" | "canceling" | "dead" | "done" | "canceled" | "unknown";
 
 export interface JobFilter {
   state?: JobFilterState;
@@ -832,6 +847,8 @@ export type JobFilterState = "delayed" | "waiting" | "running" | "retrying" | "d
 export interface JobListDocument {
   jobs: JobDocument[];
   next?: number;
+  missing?: number;
+  history?: number;
 }
 
 export interface JobPurgeRequest {
@@ -1267,6 +1284,7 @@ export interface QueueDocument {
   blocked_since?: string;
   moving?: number;
   move_problem?: string;
+  stuck_workflows?: number;
   dead_queue?: string;
   source_queues?: string[];
 }
@@ -1472,6 +1490,7 @@ export interface ScheduleDocument {
   last_missed?: string;
   skipped_runs: number;
   last_skipped?: string;
+  last_runs?: JobDocument[];
 }
 
 export interface ScheduleEdit {
@@ -2196,4 +2215,44 @@ export interface WorkerListDocument {
   total: number;
   unassigned: number;
   incomplete?: boolean;
+}
+
+export interface WorkflowCountsDocument {
+  blocked: number;
+  delayed: number;
+  waiting: number;
+  running: number;
+  retrying: number;
+  dead: number;
+  done: number;
+  skipped: number;
+  canceled: number;
+}
+
+export interface WorkflowDocument {
+  name: string;
+  key?: string;
+  state: WorkflowDocumentState;
+  created?: string;
+  finished?: string;
+  step?: number;
+  jobs: WorkflowCountsDocument;
+  missing?: number;
+  failed?: JobDocument[];
+  steps?: WorkflowStepDocument[];
+  next?: number;
+}
+
+export type WorkflowDocumentState = "running" | "stuck" | "done" | "canceled" | "unknown";
+
+export interface WorkflowListDocument {
+  workflows: WorkflowDocument[];
+  next?: number;
+}
+
+export interface WorkflowStepDocument {
+  step: number;
+  subject?: string;
+  always?: boolean;
+  jobs: WorkflowCountsDocument;
 }

@@ -6,7 +6,7 @@ const readTimeoutMs = 12_000;
 const changeTimeoutMs = 60_000;
 /** A node answers a purge or a change of many jobs when it has ended, or after an hour. */
 const lengthyTimeoutMs = 3_660_000;
-const lengthy = /(\/purge|^api\/queues\/[^/]+\/(retry|cancel))(\?|$)/;
+const lengthy = /(\/purge|^api\/queues\/[^/]+\/(workflows\/[^/]+\/)?(retry|skip|cancel))(\?|$)/;
 
 /** A failed request. `status` is 0 if the server did not answer. */
 export class ApiError extends Error {

@@ -120,6 +120,17 @@ export function rawFields(object: string): Map<string, string> {
   return fields;
 }
 
+/** Returns the JSON text of each element of a valid array of objects. */
+export function rawElements(array: string): string[] {
+  const elements: string[] = [];
+  let [depth, start] = [0, 0];
+  for (const { 0: token, index = 0 } of array.matchAll(/"(?:[^"\\]|\\.)*"|[{}]/g)) {
+    if (token === "{" && depth++ === 0) start = index;
+    if (token === "}" && --depth === 0) elements.push(array.slice(start, index + 1));
+  }
+  return elements;
+}
+
 function hexPairs(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
 }

@@ -40,7 +40,7 @@ export function BulkActions({ queue, state, jobKey, selected, isEmpty, onClear }
       {label}
     </button>
   );
-  const count = jobKey ? `All ${state} jobs of this key` : plural(queue.jobs[state], `${state} job`);
+  const count = jobKey ? `All ${state} jobs of this key` : plural(queue.jobs[state] ?? 0, `${state} job`);
   return (
     <>
       {report && <ReportNotice queue={queue.name} report={report} onClose={() => setReport(undefined)} />}
@@ -64,7 +64,8 @@ export function BulkActions({ queue, state, jobKey, selected, isEmpty, onClear }
             {!order.jobs && "This includes the jobs on all pages. "}
             {order.verb === "retry"
               ? "The jobs become due now. The order and the limits of their keys still apply."
-              : "The jobs are deleted, and get no further attempt. You cannot undo it."}
+              : "The jobs are deleted, and get no further attempt. So are the later steps of their workflows."
+                + " You cannot undo it."}
           </p>
         </FormDialog>
       )}

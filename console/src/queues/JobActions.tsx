@@ -15,28 +15,47 @@ interface Props {
 /** The buttons that retry and cancel a job, as far as its state allows that. */
 export function JobActions({ queue, job }: Props) {
   const { id, state } = job;
-  async function retry() {
-    await changeJob(queue, job, "retry");
-    return `The job ${id} is due now.`;
-  }
   async function cancel() {
     const status = await changeJob(queue, job, "cancel");
     return status.state === "canceling" ? `The job ${id} may finish, but is not retried.` : `Canceled the job ${id}.`;
   }
   return (
     <>
-      {canRetry(state) && <ActionButton label={state === "delayed" ? "Run now" : "Retry"} action={retry} />}
+      <RetryButton queue={queue} job={job} />
       {isStored(state) && state !== "canceling" && (
         <DangerButton label="Cancel job" question={`Cancel the job ${id}?`} action={cancel}>
           The job is deleted, and gets no further attempt. A worker that has it may still finish it.
+          {job.workflow && " The later steps of its workflow are canceled too, unless they run always."}
         </DangerButton>
       )}
     </>
   );
 }
 
+export function RetryButton({ queue, job }: Props) {
+  async function retry() {
+    await changeJob(queue, job, "retry");
+    return `The job ${job.id} is due now.`;
+  }
+  if (!canRetry(job.state)) return null;
+  return <ActionButton label={job.state === "delayed" ? "Run now" : "Retry"} action={retry} />;
+}
+
+export function SkipButton({ queue, job }: Props) {
+  async function skip() {
+    await changeJob(queue, job, "skip");
+    return `Skipped the job ${job.id}.`;
+  }
+  if (!job.workflow || !isStored(job.state) || isRunning(job.state)) return null;
+  return (
+    <DangerButton label="Skip job" question={`Skip the job ${job.id}?`} action={skip}>
+      The job counts as done, and the later steps of its workflow run without its work. You cannot undo it.
+    </DangerButton>
+  );
+}
+
 export function RescheduleButton({ queue, job }: Props) {
-  if (!isStored(job.state) || isRunning(job.state)) return null;
+  if (!isStored(job.state) || isRunning(job.state) || job.state === "blocked") return null;
   return (
     <DialogButton label="Reschedule" className="small">
       {(close) => <RescheduleDialog queue={queue} job={job} onClose={close} />}

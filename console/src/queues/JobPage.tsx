@@ -9,9 +9,10 @@ import { bytesOf, prepare, preparePayload, rawFields, visible } from "../message
 import { PayloadView } from "../messages/PayloadView";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
-import { EraseButton, JobActions, RescheduleButton } from "./JobActions";
+import { WorkflowLink } from "../workflows/workflows";
+import { EraseButton, JobActions, RescheduleButton, SkipButton } from "./JobActions";
 import {
-  formatAttempts, isRunning, isStored, jobHref, JobName, jobTaskUrl, jobUrl, QueueLink, StateBadge, When,
+  formatAttempts, formatRunTime, isRunning, isStored, jobHref, JobName, jobTaskUrl, jobUrl, QueueLink, StateBadge, When,
 } from "./jobs";
 import { QueueNotice, useQueue } from "./marks";
 import { useQueueSettings } from "./QueueSettings";
@@ -46,6 +47,7 @@ export function JobPage({ queue, name }: { queue: string; name: JobName }) {
           <>
             <RescheduleButton queue={queue} job={job} />
             <JobActions queue={queue} job={job} />
+            <SkipButton queue={queue} job={job} />
             <EraseButton queue={queue} job={job} />
           </>
         )}
@@ -89,6 +91,7 @@ function Successor({ queue, name: { id, key, created } }: { queue: string; name:
 }
 
 const explanations: Record<JobDocumentState, string> = {
+  blocked: "The job waits for other jobs.",
   delayed: "The job is not due yet.",
   waiting: "The job is due, and waits for a worker.",
   running: "A worker has the job.",
@@ -101,7 +104,7 @@ const explanations: Record<JobDocumentState, string> = {
 };
 
 function Summary({ queue, job }: Props) {
-  const { state, key, subject, created, stored, next, finished } = job;
+  const { state, key, subject, created, stored, next, finished, workflow } = job;
   const limit = useQueueSettings(queue).data?.settings.find(({ name }) => name === "attempts")?.value;
   const code = (text?: string) => text && <span className="mono">{visible(text)}</span>;
   const time = (value?: string) => value && <>{formatTime(value)} <small><When time={value} /></small></>;
@@ -109,15 +112,20 @@ function Summary({ queue, job }: Props) {
   return (
     <Panel>
       <p className="flush-section consumer-state">
-        <StateBadge state={state} />
+        <StateBadge job={job} />
         {job.removed ? "The job was removed, and the queue does not know its outcome."
-          : job.moving_to ? "The job is on its way to another queue." : explanations[state]}
+          : job.moving_to ? "The job is on its way to another queue."
+          : job.skipped ? "An operator has skipped the job, so it counts as done. Its payload is deleted."
+          : explanations[state]}
       </p>
       <div className="flush-section settings-columns job-facts">
         <Facts layout="rows" facts={known([
           ["ID", code(job.id)],
           ["Key", code(key)],
           ["Subject", code(subject)],
+          ["Workflow", workflow && <WorkflowLink queue={queue} workflow={{ name: workflow, key }} className="mono" />],
+          ["Step", job.step && `${job.step}${job.always ? " (runs always)" : ""}`],
+          ["Blocked", job.blocked_by && visible(job.blocked_by)],
           ["Source", job.source && <QueueLink name={job.source} />],
           ["Moving to", job.moving_to && <QueueLink name={job.moving_to} />],
           ["Attempts", job.attempts !== undefined && formatAttempts(job, limit === "none" ? undefined : limit)],
@@ -127,13 +135,16 @@ function Summary({ queue, job }: Props) {
           [storedLabels[state] ?? "Due since", stored !== created && time(stored)],
           [isRunning(state) ? "Lease ends" : state === "retrying" ? "Next attempt" : "Due", time(next)],
           ["Finished", time(finished)],
+          ["Run time", job.run_time && formatRunTime(job)],
         ])} />
       </div>
     </Panel>
   );
 }
 
-const storedLabels: Partial<Record<JobDocumentState, string>> = { dead: "Died", delayed: "Rescheduled" };
+const storedLabels: Partial<Record<JobDocumentState, string>> = {
+  dead: "Died", delayed: "Rescheduled", blocked: "Stored",
+};
 
 function ValuePanel({ title, json, base64 }: { title: string; json?: string; base64?: string }) {
   const payload = useMemo(() => preparePayload({ data: json, data_base64: base64 }), [json, base64]);

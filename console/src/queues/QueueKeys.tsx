@@ -11,7 +11,7 @@ import { ActionButton, useActions } from "../components/RowActions";
 import { FormSetting, useSettingsForm } from "../components/SettingsForm";
 import { Badge, Loaded } from "../components/Status";
 import { keyColumns, KeysPanel } from "../consumers/WaitingKeys";
-import { listedStates } from "./jobs";
+import { countOf, listedStates } from "./jobs";
 
 /** The list has only the first 64 bytes of a key, and an action on those could hit another key. */
 const isWhole = (key: string) => key !== "" && new TextEncoder().encode(key).length < 64;
@@ -36,7 +36,7 @@ const detailColumns: Column<QueueKeyDocument>[] = [
     ),
   },
   ...listedStates.map(({ id, title }): Column<QueueKeyDocument> =>
-    ({ title, isNumeric: true, isSecondary: id !== "waiting", cell: ({ jobs }) => formatCount(jobs?.[id]) })),
+    ({ title, isNumeric: true, isSecondary: id !== "waiting", cell: ({ jobs }) => formatCount(countOf(jobs, id)) })),
 ];
 
 function KeySearch({ queue }: { queue: string }) {

@@ -2,13 +2,14 @@ import { change, endpoint, get, hasStatus } from "../api/client";
 import { QueueDocument, TopicReport } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { QueueCharts } from "../charts/QueueCharts";
-import { formatBytes, formatCount } from "../components/format";
+import { formatBytes, formatCount, plural } from "../components/format";
 import { ConfirmDialog, DialogButton } from "../components/FormDialog";
 import { Fact, Facts, PageHeader } from "../components/Layout";
-import { Empty, Loaded } from "../components/Status";
+import { Empty, Loaded, Notice } from "../components/Status";
 import { href, navigate } from "../shell/route";
 import { useSession } from "../shell/session";
-import { formatAge, listedStates } from "./jobs";
+import { Workflows } from "../workflows/WorkflowTable";
+import { countOf, finishedStates, formatAge, ListedState, listedStates } from "./jobs";
 import { JobTable } from "./JobTable";
 import { QueueBadge, QueueNotice } from "./marks";
 import { MoveTasks, QueueLinks } from "./Moves";
@@ -19,7 +20,7 @@ import { Schedules } from "./Schedules";
 import { Workers } from "./Workers";
 import "./queues.css";
 
-/** `tab` is a state of jobs, `keys`, `schedules` or `settings`. Without it, the page has the charts and the workers. */
+/** `tab` is a state of jobs, `workflows`, `keys`, `schedules` or `settings`. Without it, the page is the overview. */
 export function QueuePage({ name, tab }: { name: string; tab?: string }) {
   const { canChange } = useSession();
   const url = endpoint(["queues", name]);
@@ -64,25 +65,33 @@ export function QueuePage({ name, tab }: { name: string; tab?: string }) {
   );
 }
 
+const defaultState: ListedState = { id: "waiting", title: "Waiting" };
+
 function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
   const { name } = queue;
   const url = endpoint(["topics", name]);
   const topic = usePoll(url, (signal) => get<TopicReport>(url, signal), { intervalMs: 3000 }).data;
-  const state = listedStates.find(({ id }) => id === tab) ?? listedStates[1];
+  const state = [...listedStates, ...finishedStates].find(({ id }) => id === tab) ?? defaultState;
   const tabs = [
-    ["overview", "Overview"], [state.id, "Jobs"], ...(queue.key_token ? [["keys", "Keys"]] : []),
-    ["schedules", "Schedules"], ["settings", "Settings"],
+    ["overview", "Overview"], [state.id, "Jobs"], ["workflows", "Workflows"],
+    ...(queue.key_token ? [["keys", "Keys"]] : []), ["schedules", "Schedules"], ["settings", "Settings"],
   ];
   const [current] = tabs.find(([id]) => id === tab) ?? tabs[0];
   const link = (id: string) =>
     ({ href: href("queues", name, id), "aria-current": id === current ? "page" as const : undefined });
   const counts = listedStates.map(({ id, title }): Fact => {
-    const count = formatCount(queue.jobs[id]);
+    const count = formatCount(countOf(queue.jobs, id));
     return [title, <a className="job-count" aria-label={`${count} ${id}`} {...link(id)}>{count}</a>];
   });
   return (
     <div className="page">
       <QueueNotice queue={queue} />
+      {!!queue.stuck_workflows && current !== "workflows" && (
+        <Notice tone="bad">
+          <a {...link("workflows")}>{plural(queue.stuck_workflows, "workflow is", "workflows are")} stuck</a> at a dead
+          or missing job.
+        </Notice>
+      )}
       <QueueLinks queue={queue} />
       <Facts layout="figures" facts={[
         ...counts,
@@ -96,6 +105,7 @@ function Contents({ queue, tab }: { queue: QueueDocument; tab?: string }) {
       {current === "overview" && (queue.source_queues || queue.moving) && <MoveTasks queue={queue} />}
       {current === "overview" ? <><QueueCharts queue={name} /><Workers queue={name} /></>
         : current === "settings" ? <QueueSettings queue={name} />
+        : current === "workflows" ? <Workflows queue={queue} />
         : current === "keys" ? <QueueKeys queue={name} />
         : current === "schedules" ? <Schedules queue={name} />
         : <JobTable queue={queue} state={state} />}

@@ -19,7 +19,7 @@ const common: Record<string, string | undefined> = {
   attempts: "Attempts", retry: "Retry delay", ack_wait: "Ack wait", max_running: "Running at once", rate: "Rate",
   ordered: "Ordered", key_rate: "Rate for each key", key_in_flight: "Running for each key",
   expire_after: "Expire after", dead_max_age: "Keep dead jobs for", quota_messages: "Maximum jobs",
-  dead_queue: "Dead-letter queue",
+  dead_queue: "Dead-letter queue", history: "History",
 };
 
 const otherLabels: Record<string, string | undefined> = {

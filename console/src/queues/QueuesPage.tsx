@@ -8,7 +8,7 @@ import { PageHeader, Panel } from "../components/Layout";
 import { Empty, Loaded, withCode } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
-import { formatAge, listedStates } from "./jobs";
+import { countOf, formatAge, listedStates } from "./jobs";
 import { QueueBadge } from "./marks";
 import { QueueDialog } from "./QueueDialog";
 
@@ -29,11 +29,11 @@ const columns: Column<QueueEntry>[] = [
   },
   ...listedStates.map(({ id, title }): Column<QueueEntry> => ({
     title,
-    sortKey: ({ state }) => state?.jobs[id],
+    sortKey: ({ state }) => countOf(state?.jobs, id),
     isNumeric: true,
-    isSecondary: id === "delayed" || id === "running",
+    isSecondary: ["blocked", "delayed", "running"].includes(id),
     cell: ({ name, state }) => {
-      const count = formatCount(state?.jobs[id]);
+      const count = formatCount(countOf(state?.jobs, id));
       return state?.jobs[id] ? <a href={href("queues", name, id)}>{count}</a> : count;
     },
   })),

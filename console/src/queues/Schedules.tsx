@@ -1,24 +1,47 @@
 import { change, endpoint, get } from "../api/client";
-import { ScheduleDocument, ScheduleListDocument } from "../api/generated";
+import { JobDocument, JobDocumentState, ScheduleDocument, ScheduleListDocument } from "../api/generated";
 import { usePoll } from "../api/poll";
 import { Column, TablePage } from "../components/DataTable";
-import { formatCount } from "../components/format";
+import { capitalize, formatCount, formatTime } from "../components/format";
 import { DialogButton, FormDialog } from "../components/FormDialog";
 import { Panel } from "../components/Layout";
 import { ActionButton, DangerButton, useActions } from "../components/RowActions";
 import { FormSetting, useSettingsForm, Values } from "../components/SettingsForm";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { useSession } from "../shell/session";
-import { When } from "./jobs";
+import { formatRunTime, jobHref, jobRowKey, StateBadge, toneOf, When } from "./jobs";
 import { useCursor } from "./useCursor";
 
-const factColumns: Column<ScheduleDocument>[] = [
+const symbols: Partial<Record<JobDocumentState, string>> = { done: "✓", dead: "!", canceled: "×", unknown: "?" };
+
+/** The outcome of the newest run, and a mark for each earlier one. */
+function LastRuns({ queue, schedule: { last_runs: [newest, ...earlier] = [] } }: Required<Props>) {
+  if (!newest) return null;
+  const link = (job: JobDocument) => {
+    const facts = [capitalize(job.state), job.created && formatTime(job.created), job.run_time && formatRunTime(job)];
+    const title = facts.filter(Boolean).join(", ");
+    return { href: jobHref(queue, job), title, "aria-label": title };
+  };
+  return (
+    <div className="schedule-runs">
+      <a {...link(newest)}><StateBadge job={newest} /></a>
+      {earlier.map((job) => (
+        <a key={jobRowKey(job)} className={`earlier-run tone-${toneOf(job.state)}`} {...link(job)}>
+          {symbols[job.state] ?? "•"}
+        </a>
+      ))}
+    </div>
+  );
+}
+
+const factColumns = (queue: string): Column<ScheduleDocument>[] => [
   {
     title: "Schedule",
-    cell: ({ name, config }) => (
+    cell: (row) => (
       <>
-        <span className="clipped strong" title={name}>{name}</span>
-        <small className="clipped">{config.subject}</small>
+        <span className="clipped strong" title={row.name}>{row.name}</span>
+        <small className="clipped">{row.config.subject}</small>
+        <div className="phone-only"><LastRuns queue={queue} schedule={row} /></div>
       </>
     ),
   },
@@ -31,7 +54,13 @@ const factColumns: Column<ScheduleDocument>[] = [
     title: "Next run",
     cell: (row) => row.paused ? <Badge tone="warn" label="Paused" /> : <When time={row.next_run} />,
   },
-  { title: "Last run", isSecondary: true, cell: (row) => <When time={row.last_run} /> },
+  {
+    title: "Last runs",
+    isSecondary: true,
+    cell: (row) => (
+      <><LastRuns queue={queue} schedule={row} /><When time={row.last_runs?.[0]?.created ?? row.last_run} /></>
+    ),
+  },
   { title: "Missed runs", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.missed_runs) },
   { title: "Skipped runs", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.skipped_runs) },
 ];
@@ -41,7 +70,7 @@ export function Schedules({ queue }: { queue: string }) {
   const { position, pager } = useCursor<string>(queue);
   const url = endpoint(["queues", queue, "schedules"], { after: position });
   const polled = usePoll(url, (signal) => get<ScheduleListDocument>(url, signal), { intervalMs: 2000 });
-  const columns = useActions(factColumns, (schedule) => <ScheduleActions queue={queue} schedule={schedule} />);
+  const columns = useActions(factColumns(queue), (schedule) => <ScheduleActions queue={queue} schedule={schedule} />);
   const add = canChange && (
     <DialogButton label="Add schedule" className="small">
       {(close) => <ScheduleDialog queue={queue} onClose={close} />}
@@ -74,12 +103,17 @@ function ScheduleActions({ queue, schedule }: Required<Props>) {
     await change("POST", endpoint(["queues", queue, "schedules", name, paused ? "resume" : "pause"]));
     return `${paused ? "Resumed" : "Paused"} the schedule ${name}.`;
   }
+  async function run() {
+    const { id } = await change<JobDocument>("POST", endpoint(["queues", queue, "schedules", name, "run"]));
+    return `Added the job ${id}.`;
+  }
   async function remove() {
     await change("DELETE", endpoint(["queues", queue, "schedules", name]));
     return `Deleted the schedule ${name}.`;
   }
   return (
     <>
+      <ActionButton label="Run now" action={run} />
       <ActionButton label={paused ? "Resume" : "Pause"} action={toggle} />
       <DialogButton label="Edit" className="small">
         {(close) => <ScheduleDialog queue={queue} schedule={schedule} onClose={close} />}

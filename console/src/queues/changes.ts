@@ -6,11 +6,12 @@ import { jobUrl, ListedState } from "./jobs";
 export type Verb = "retry" | "cancel";
 
 /** Changes only this job, even if others have its ID. Returns its new status, or throws if it had already ended. */
-export async function changeJob(queue: string, job: JobDocument, action: Verb | "reschedule", body = {}) {
+export async function changeJob(queue: string, job: JobDocument, action: Verb | "reschedule" | "skip", body = {}) {
   const status = await change<JobDocument>("POST", jobUrl(queue, job, action), body);
   if (status.state === "unknown") throw new Error("The queue no longer has the job.");
   // A retried job can finish before the response is sent.
   if (action === "cancel" && status.finished) throw new Error(`The job was already ${status.state}.`);
+  if (action === "skip" && !status.skipped && status.finished) throw new Error(`The job was already ${status.state}.`);
   return status;
 }
 
@@ -22,7 +23,7 @@ export interface Report {
   failures: [JobDocument, string][];
 }
 
-function summarize(verb: Verb, { changed, canceling }: JobChangeCounts): string[] {
+export function summarize(verb: Verb, { changed, canceling }: JobChangeCounts): string[] {
   const done = `${verb === "retry" ? "Retried" : "Canceled"} ${plural(changed, "job")}.`;
   if (!canceling) return [done];
   return [...(changed ? [done] : []), `${plural(canceling, "running job")} may still finish, but will not be retried.`];

@@ -1,16 +1,27 @@
 import { endpoint } from "../api/client";
-import { JobDocument, JobDocumentState } from "../api/generated";
-import { capitalize, formatCount, formatExactTime, missing } from "../components/format";
+import { JobCountsDocument, JobDocument, JobDocumentState } from "../api/generated";
+import { capitalize, formatCount, formatExactTime, formatMs, missing } from "../components/format";
 import { Badge, Tone } from "../components/Status";
 import { formatSpan } from "../consumers/Backlog";
 import { visible } from "../messages/payload";
 import { href } from "../shell/route";
 
 /** The states that have a count and a list, in the order of a job's life. */
-export const listedStates = (["delayed", "waiting", "running", "retrying", "dead"] as const)
+export const listedStates = (["blocked", "delayed", "waiting", "running", "retrying", "dead"] as const)
   .map((id) => ({ id, title: capitalize(id) }));
 
 export type ListedState = (typeof listedStates)[number];
+
+/** The states that have a list but no count. */
+export const finishedStates = (["done", "canceled"] as const).map((id) => ({ id, title: capitalize(id) }));
+
+export type FinishedState = (typeof finishedStates)[number];
+
+/** The server leaves out the count of blocked jobs if it is 0. */
+export const countOf = (jobs: JobCountsDocument | undefined, state: ListedState["id"]) => jobs && (jobs[state] ?? 0);
+
+/** An ID can be reused, so the time is a part of a row's identity. */
+export const jobRowKey = ({ id, key, created }: JobDocument) => JSON.stringify([id, key, created]);
 
 /** An ID can be reused. With `created`, this names one job, and otherwise the newest with that ID. */
 export type JobName = Pick<JobDocument, "id" | "key" | "created">;
@@ -19,7 +30,7 @@ export const isStored = (state: JobDocumentState) => !["done", "canceled", "unkn
 export const isRunning = (state: JobDocumentState) => state === "running" || state === "canceling";
 export const canRetry = (state: JobDocumentState) => ["delayed", "retrying", "dead"].includes(state);
 
-type Action = "message" | "retry" | "cancel" | "reschedule" | "erase";
+type Action = "message" | "retry" | "cancel" | "skip" | "reschedule" | "erase";
 
 export function jobUrl(queue: string, { id, key, created }: JobName, action?: Action): string {
   // A browser resolves these segments, even if they are escaped, and would then ask another route.
@@ -50,9 +61,22 @@ const tones: Partial<Record<JobDocumentState, Tone>> = {
   running: "accent", retrying: "warn", canceling: "warn", dead: "bad", done: "ok",
 };
 
-export function StateBadge({ state }: { state: JobDocumentState }) {
-  return <Badge tone={tones[state] ?? "neutral"} label={capitalize(state)} />;
+export const toneOf = (state: JobDocumentState) => tones[state] ?? "neutral";
+
+export function StateBadge({ job: { state, skipped } }: { job: JobDocument }) {
+  if (skipped) return <Badge tone="warn" label="Skipped" />;
+  return <Badge tone={toneOf(state)} label={capitalize(state)} />;
 }
+
+/** The last line that is not indented, which names the exception in a stack trace. */
+export function errorOf({ error_dropped: isDropped, last_error: error, source_error: sourceError }: JobDocument) {
+  if (isDropped) return "Dropped to save memory";
+  if (!error && sourceError) return visible(sourceError);
+  return error && visible(error.split("\n").filter((line) => /^\S/.test(line)).pop() ?? error);
+}
+
+export const formatRunTime = ({ run_time: nanoseconds }: JobDocument) =>
+  (nanoseconds ? formatMs(nanoseconds / 1e6) : missing);
 
 export function formatAttempts({ attempts, releases }: JobDocument, limit?: string): string {
   const count = formatCount(attempts) + (limit && attempts !== undefined ? ` of ${limit}` : "");

@@ -1,7 +1,7 @@
 import { endpoint, get } from "../api/client";
 import { QueueDocument } from "../api/generated";
 import { usePoll } from "../api/poll";
-import { formatTime } from "../components/format";
+import { formatTime, plural } from "../components/format";
 import { Badge, Condition, Notice } from "../components/Status";
 import { useSession } from "../shell/session";
 import { formatAge } from "./jobs";
@@ -44,6 +44,7 @@ export function QueueBadge({ queue }: { queue?: QueueDocument }) {
   return (
     <>
       {mark && <Badge {...mark} />}
+      {!!queue?.stuck_workflows && <Badge tone="bad" label={plural(queue.stuck_workflows, "stuck workflow")} />}
       {queue?.move_problem && <Badge tone="bad" label="Moves blocked" />}
       {queue?.source_queues && <Badge tone="neutral" label="Dead-letter queue" />}
     </>

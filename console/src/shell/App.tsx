@@ -26,6 +26,7 @@ import { SubjectsPage } from "../subjects/SubjectsPage";
 import { TimePage } from "../time/TimePage";
 import { TopicPage } from "../topics/TopicPage";
 import { TopicsPage } from "../topics/TopicsPage";
+import { WorkflowPage } from "../workflows/WorkflowPage";
 import { AccountMenu, useSuitableAccount } from "./AccountMenu";
 import { Frame } from "./Frame";
 import { LoginPage, UserMenu } from "./Login";
@@ -138,6 +139,9 @@ function Page({ path: [section, ...rest] }: { path: string[] }) {
       if (rest.length > 2) return <UnackedMessagePage topic={rest[0]} name={rest[1]} sequence={Number(rest[2])} />;
       return <ConsumerPage key={rest.join("/")} topic={rest[0]} name={rest[1]} />;
     case "queues":
+      if (rest.length > 2 && rest[1] === "workflows") {
+        return <WorkflowPage key={JSON.stringify([rest, key])} queue={rest[0]} name={{ name: rest[2], key }} />;
+      }
       if (rest.length > 2) return <JobPage key={location.hash} queue={rest[0]} name={{ id: rest[2], key, created }} />;
       return rest.length ? <QueuePage key={rest[0]} name={rest[0]} tab={rest[1]} /> : <QueuesPage />;
     case "buckets":

@@ -1,10 +1,11 @@
-"""Tests that an operator creates a job queue, and manages its jobs, keys and schedules."""
+"""Tests that an operator creates a job queue, and manages its jobs, workflows, keys and schedules."""
 
 import base64
 import json
 
 from playwright.sync_api import expect
 
+from wibertests.console import orders
 from wibertests.console.settings import Steps, fill
 from wibertests.console.support import wiber
 from wibertests.rig.browser import DESKTOP, PHONE, Browser, assert_no_horizontal_overflow, button, figure
@@ -181,6 +182,55 @@ def test_a_queue_without_a_worker_is_marked(cluster, page, steps):
     page.unroute("**/api/queues/mail")
 
 
+def test_a_stuck_workflow_is_retried_and_skipped(cluster, worker, page, steps):
+    name, error = "orders/17?<b>#%", "<img src=x onerror=alert(1)>"
+    wiber(cluster, "queue", "add", "shop", *orders.SETTINGS, "--token", "sam")
+    orders.add_order(worker, name)
+    orders.work(worker, 8, {"charge": 12345678901234567890}, {"mail-3": error})
+    page.set_viewport_size(DESKTOP)
+    steps.go("queues/shop")
+    page.get_by_role("link", name="1 blocked").click()
+    link(page, name + "-close").click()
+    expect(figure(page, "Step")).to_have_text("4")
+    expect(figure(page, "Workflow")).to_have_text(name)
+    steps.go("queues/shop/workflows")
+    link(page.get_by_role("region", name="Stuck workflows"), name).click()
+    expect(page.locator("[data-step='3'] .workflow-counts > span")).to_have_text(["4 done", "1 dead"])
+    expect(page.locator("[data-step='5']")).to_contain_text("Runs always")
+    expect(page.locator(".workflow-failures .job-error")).to_have_text(error)
+    button(page, "Results of step 1").click()
+    expect(page.get_by_role("region", name="Finished jobs of step 1").get_by_role("row")).to_have_count(2)
+    expect(row(page, "-charge")).to_contain_text("12345678901234567890")
+    page.set_viewport_size(PHONE)
+    assert_no_horizontal_overflow(page)
+
+    button(page, "Retry failed jobs").click()
+    state = page.locator(".workflow-state .status-badge")
+    expect(state).to_have_text("Running")
+    orders.work(worker, 1, {}, {"mail-3": error})
+    steps.perform("Skip failed jobs", {}, "Skip failed jobs")
+    expect(page.locator("[data-step='3']")).to_contain_text("1 skipped")
+    expect(page.locator("[data-step='4']")).to_contain_text("1 waiting")
+    steps.perform("Cancel workflow", {}, "Cancel workflow")
+    expect(state).to_have_text("Canceled")
+
+
+def test_the_routes_of_workflows_check_their_input_and_the_key(cluster, worker):
+    orders.add_order(worker, "a/b")
+    client, path = HTTPClient(cluster.first.http, "sam"), "/api/queues/shop/workflows"
+    assert [each["name"] for each in client.ok(f"GET {path}?state=running").json["workflows"]] == ["a/b"]
+    assert client.ok(f"GET {path}/a%2Fb?key=acme&wait=10ms&from=5").json["steps"][0]["step"] == 5
+    assert client.ok("POST /api/queues/shop/jobs/a%2Fb-charge/skip?key=acme", {}).json["skipped"]
+    assert [job["id"] for job in client.ok(f"GET {path}/a%2Fb/results?key=acme").json["jobs"]] == ["a/b-charge"]
+    for query in ["?state=dead", "?limit=0", "/a", "/a?key=acme&wait=3m", "/a/results?key=acme&step=x"]:
+        client.ok(f"GET {path}{query}", status=400)
+    client.ok(f"GET {path}/none/results?key=acme", status=404)
+    tenant = HTTPClient(cluster.first.http, "acme")
+    assert tenant.ok("GET /api/queues/mail/workflows?key=acme").json["workflows"] == []
+    tenant.ok("GET /api/queues/mail/workflows", status=403)
+    tenant.ok(f"POST {path}/a%2Fb/cancel?key=acme", {}, status=403)
+
+
 def test_a_tenant_reaches_only_its_own_jobs(cluster):
     client = HTTPClient(cluster.first.http, "acme")
     assert client.ok("GET /api/queues/mail/jobs/invoice%2F7?key=acme").json["state"] == "canceled"
@@ -273,3 +323,6 @@ if __name__ == "__main__":
         test_a_key_and_a_schedule_are_paused(window, actions)
         test_the_lists_show_the_queue_and_hide_a_delay_queue(window, actions)
         test_a_dead_letter_queue_sends_its_jobs_back(shared, window, actions)
+        with Connection(shared.first.port, name="shop-1", auth_token="sam").ready() as shop:
+            test_a_stuck_workflow_is_retried_and_skipped(shared, shop, window, actions)
+            test_the_routes_of_workflows_check_their_input_and_the_key(shared, shop)

@@ -3,6 +3,7 @@
 console.png shows the overview of a cluster with traffic, and guide.png the replication guide.
 consumers.png shows consumers in several states, and keys.png the keys of a bucket.
 queue.png shows the charts and the workers of a job queue, and job.png one of its dead jobs.
+workflow.png shows the workflow of an order that is stuck.
 """
 
 import contextlib
@@ -17,8 +18,8 @@ import time
 
 from playwright.sync_api import expect
 
-from wibertests.console import faults
-from wibertests.console.job_traffic import JobTraffic
+from wibertests.console import faults, orders
+from wibertests.console.job_traffic import REFUSAL, TRACE, JobTraffic
 from wibertests.console.support import wiber
 from wibertests.rig.browser import Browser
 from wibertests.rig.connection import Connection
@@ -158,6 +159,21 @@ def show_queue(cluster, browser, directory):
     wiber(cluster, "queue", "rm", "mail", "--yes")
 
 
+def show_workflow(cluster, browser, path):
+    """Runs an order of which one e-mail dies, and takes a picture of its workflow."""
+    wiber(cluster, "queue", "add", "shop", *orders.SETTINGS)
+    with Connection(cluster.first.port, name="shop-1").ready() as client:
+        orders.add_order(client, "order-17")
+        results = {"charge": {"payment": "pay_8Kq2", "total": "59.90"}, "reserve": {"warehouse": "Leipzig"}}
+        orders.work(client, 8, results, {"mail-3": TRACE + REFUSAL % "nobody@acme.example"})
+        url = cluster.console + "/#/queues/shop/workflows/order-17?key=acme"
+        page = browser.open(url, viewport={"width": 1280, "height": 880})
+        expect(page.locator(".workflow-failures")).to_contain_text("No such user")
+        expect(page.get_by_role("link", name="order-17-notify")).to_be_visible()
+        page.screenshot(path=path)
+    wiber(cluster, "queue", "rm", "shop", "--yes")
+
+
 def main(directory):
     directory.mkdir(parents=True, exist_ok=True)
     with LaunchedCluster(settings=TOPICS) as cluster, Browser() as browser:
@@ -177,6 +193,7 @@ def main(directory):
         show_consumers(cluster, browser, directory / "consumers.png")
         show_keys(cluster, browser, directory / "keys.png")
         show_queue(cluster, browser, directory)
+        show_workflow(cluster, browser, directory / "workflow.png")
         show_faults(cluster, browser, directory / "findings.png")
 
 

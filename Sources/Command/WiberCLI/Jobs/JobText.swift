@@ -82,7 +82,7 @@ enum JobText {
             ("Source error", given(job.sourceError)),
             ("Key", given(job.key)),
             ("Subject", given(job.subject)),
-            ("Attempts", job.attempts.map { Units.count($0) }),
+            ("Attempts", attempts(of: job)),
             ("Releases", job.releases == 0 ? nil : Units.count(job.releases)),
             ("Created", job.created == job.stored ? nil : job.created.map(exact)),
             ("Finished", job.finished.map(exact)),
@@ -92,6 +92,12 @@ enum JobText {
             ("Progress", job.progress.map(line)),
             ("Result", result(of: job)),
         ] + errorRows(of: job)
+    }
+
+    /// The attempts that have started, with the job's own limit if it has one.
+    private static func attempts(of job: JobStatus) -> String? {
+        let limit: String = job.attemptsMax == 0 ? "" : " of \(Units.count(job.attemptsMax))"
+        return job.attempts.map { Units.count($0) + limit }
     }
 
     private static func result(of job: JobStatus) -> String? {
@@ -159,7 +165,7 @@ enum JobText {
         let rows = jobs.map { job -> [String] in
             let state = given(job.movingTo).map { "moving to \($0)" } ?? job.state.rawValue
             var cells: [String?] = [
-                given(job.id), given(job.key), state, job.attempts.map { Units.count($0) },
+                given(job.id), given(job.key), state, attempts(of: job),
                 job.next.map(relative),
             ]
             if hasSources { cells.append(given(job.source)) }

@@ -65,8 +65,11 @@ public struct RunningJob: Sendable {
     public var attempt: UInt64 { message.attempt }
     /// The number of times that workers have handed the job back, in all its attempts.
     public var releases: UInt64 { message.deliveryCount - min(message.deliveryCount, attempt) }
-    /// The queue's limit on attempts at the time when the worker started, if it has one.
-    public var attemptsMax: Int? { consumer.configuration.maxDeliveries }
+    /// The job's own limit on attempts, or else that of its queue when the worker started, if any.
+    public var attemptsMax: Int? {
+        let own: String? = consumer.isQueue ? headers["Wiber-Max-Attempts"] : nil
+        return own.flatMap { Int($0) } ?? consumer.configuration.maxDeliveries
+    }
     /// Whether the server delays the next attempt after a failure.
     package var hasRetryPolicy: Bool {
         consumer.isQueue || consumer.configuration.metadata["wiber.retry"] != nil

@@ -46,6 +46,8 @@ public struct JobStatus: Equatable, Sendable {
     public var subject = ""
     /// The attempts that have started; `nil` if the queue no longer knows.
     public var attempts: UInt64?
+    /// The job's own limit of attempts; 0 if that of its queue applies, or the job has ended.
+    public var attemptsMax: UInt64 = 0
     /// The deliveries that were handed back; 0 also if the queue no longer knows.
     public var releases: UInt64 = 0
     /// The time at which the job was published; `nil` if the queue no longer knows.
@@ -117,6 +119,7 @@ public struct JobStatus: Equatable, Sendable {
             Field("state", \.state, JobState.kind, .always),
             Field("subject", \.subject, .text),
             Field("attempts", \.attempts, .optional(.unsigned)),
+            Field("max_attempts", \.attemptsMax, .unsigned),
             Field("releases", \.releases, .unsigned),
             Field("created", \.created, .optional(.time)),
             Field("finished", \.finished, .optional(.time)),

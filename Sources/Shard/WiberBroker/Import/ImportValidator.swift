@@ -202,12 +202,12 @@ package final class ImportValidator {
         let isLater: Bool = message.body.withUnsafeBytes { bytes in
             guard let body = try? MessageBody.decode(bytes) else { return false }
             return body.jobForm == .blocked || body.jobForm?.isRecord == true
-                || WorkflowPlace.isStated(in: body)
+                || WorkflowPlace.isStated(in: body) || AttemptLimit.of(body) != nil
         }
         guard isLater else { return }
         throw ImportRefusal(
-            "The queue has workflows or a history, which need version 0.5 on all nodes. Finish the"
-                + " upgrade first."
+            "The queue has workflows, a history or jobs with their own limits of attempts, which need"
+                + " version 0.5 on all nodes. Finish the upgrade first."
         )
     }
 

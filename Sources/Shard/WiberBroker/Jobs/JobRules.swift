@@ -46,6 +46,27 @@ struct JobRules {
         }
     }
 
+    /// Refuses a job whose own limit of attempts is invalid, or would have no effect yet.
+    static func checkAttemptLimit(
+        of body: MessageBody,
+        at level: FeatureLevel
+    ) throws(PublishRefusal) {
+        guard let headers = body.headers,
+            let value = NATSHeaders.valueOrEmpty(of: .attemptsMax, in: headers)
+        else { return }
+        guard AttemptLimit.parse(value) != nil else {
+            throw refusal(
+                "\(Header.attemptsMax) must be a number from 1 to \(AttemptLimit.range.upperBound)."
+                    + " Omit it for the queue's limit"
+            )
+        }
+        guard level >= .release05 else {
+            throw refusal(
+                "\(Header.attemptsMax) needs version 0.5 on all nodes. Finish the upgrade first"
+            )
+        }
+    }
+
     /// Returns the time at which a valid publish is due, or `nil` if it has no delay.
     @inline(__always)
     func due(of publish: PublishRun.Publish, now: Timestamp) throws(PublishRefusal) -> Timestamp? {

@@ -78,6 +78,9 @@ final class PublishRewriter {
         try rules?.check(publish)
         guard let rules else { return try applyFeatures(publish, now: context.now, slot) }
         if publish.options.has(.counter) { _ = try applyFeatures(publish, now: context.now, slot) }
+        if publish.options.hasWiberHeader {
+            try JobRules.checkAttemptLimit(of: publish.body, at: meta.level)
+        }
         var rewrite: Rewrite = try place(publish, after: count, rules, context)
         if publish.options.hasWiberHeader {
             try PriorityHeader.checkJob(

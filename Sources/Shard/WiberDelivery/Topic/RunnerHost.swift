@@ -225,7 +225,9 @@ final class RunnerHost: DispatchHost {
             let priority = scheduling.hasPriorities ? MessagePriority(headers: headers) : .normal
             ownSubject.withUnsafeBytes { own in
                 let name = scheduling.keySource?.key(subject: subject ?? own, headers: headers)
-                body(MessageKey(name: name, priority: priority, time: message.time))
+                var key = MessageKey(name: name, priority: priority, time: message.time)
+                key.hasAttemptLimit = isJobQueue && AttemptLimit.of(message.body) != nil
+                body(key)
             }
         }
         guard uncommitted?.contains(sequence) != true else {
@@ -258,6 +260,13 @@ final class RunnerHost: DispatchHost {
         if Mutant.expiredJobStarts.isOn { return false }
         guard let span = topic.expirer?.expireAfter else { return false }
         return JobDeadline.of(job, expireAfter: span).map { $0 <= time } ?? false
+    }
+
+    func attemptLimit(of job: Message) -> UInt16? {
+        // Version 0.4 has stored the header unchecked, and cannot read a record with a limit.
+        AttemptLimit.of(job.body).flatMap {
+            context.lower.cluster.meta.level < .release05 ? nil : $0
+        }
     }
 
     // MARK: The clients

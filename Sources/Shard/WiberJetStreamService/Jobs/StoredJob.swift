@@ -45,6 +45,7 @@ struct StoredJob {
         status.task = frameworks?.task(in: message.body.payload)
         status.state = .waiting
         status.attempts = 0
+        status.attemptsMax = UInt64(AttemptLimit.of(message.body) ?? 0)
         status.movingTo = JobDeparture(message.body)?.destination.text ?? ""
         status.source = header(.movedSource) ?? ""
         status.sourceError = header(.movedError).map(JobErrorText.error(inHeader:)) ?? ""

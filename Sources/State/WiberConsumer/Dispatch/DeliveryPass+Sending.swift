@@ -26,7 +26,7 @@ extension DeliveryPass {
             }
         case .deliverOpen(let position):
             let open = consumer.tracker.progress.open[position]
-            if consumer.redelivery.policy.diesAtNextPull(open) {
+            if consumer.redelivery.policy.diesAtNextPull(open, in: consumer.tracker.progress) {
                 consumer.redelivery.giveUp(at: position, &consumer.tracker, host)
                 consumer.keys?.dropTurn(&consumer.tracker, now: now)
                 budget -= 64

@@ -183,7 +183,7 @@ struct DeliveryPass {
         }
         // The message is read only once, when it is sent.
         if let jobs = consumer.jobs {
-            guard consumer.pulls.bytesLeft == 0 else { return step }
+            guard consumer.pulls.bytesLeft == 0, sequence > keys.lastWithLimit else { return step }
             jobs.reserve(
                 sequence,
                 storedFrom: keys.oldestTime,

@@ -48,6 +48,8 @@ public protocol DispatchHost: AnyObject {
     func isForAnotherConsumer(_ message: Message) -> Bool
     /// Returns whether a queue's job has reached its `JobDeadline`.
     func isExpired(_ job: Message) -> Bool
+    /// Returns the `AttemptLimit` of a queue's job, if it has one that the log may state.
+    func attemptLimit(of job: Message) -> UInt16?
 
     /// Like ``withMessage(at:readsAhead:_:)``, for a message's key and priority.
     ///

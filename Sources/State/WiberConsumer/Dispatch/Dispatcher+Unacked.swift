@@ -71,7 +71,9 @@ extension Intervention {
         _ consumer: inout Dispatcher,
         _ host: any DispatchHost
     ) throws(Refusal) {
-        if consumer.redelivery.policy.isLastDelivery(open) { throw .lastDelivery }
+        if consumer.redelivery.policy.isLastDelivery(open, in: consumer.tracker.progress) {
+            throw .lastDelivery
+        }
         consumer.inactivity.restart(at: host.now)
         guard open.stage != .reserved else { return }
         host.report(.naked(Delivery(last: open)))

@@ -371,6 +371,11 @@ struct ProgressTracker {
         progress.open.firstDeliveries[sequence] = time
     }
 
+    /// Sets the own limit of a job, which is logged with the next change of that job.
+    mutating func setAttemptLimit(_ limit: UInt16, of sequence: Sequence) {
+        progress.open.attemptLimits[sequence] = limit
+    }
+
     mutating func noteLateSuccess(of sequence: Sequence) {
         undoneLog.noteDone(sequence, in: &progress.undone)
     }
@@ -381,6 +386,8 @@ struct ProgressTracker {
         var first = progress.open.firstDeliveries[retry.sequence]
         if Mutant.firstDeliveryForgotten.isOn { first = .zero }
         progress.retryTable.firstDeliveries[retry.sequence] = first
+        progress.retryTable.attemptLimits[retry.sequence] =
+            progress.open.attemptLimits[retry.sequence]
         progress.open.remove(at: position)
         closed?.append(retry.sequence)
         if let hash = key?.hash { retryKeys.append(hash) }
@@ -397,9 +404,11 @@ struct ProgressTracker {
     /// Makes a waiting retry an open message without a timer, and returns its position.
     mutating func reopen(_ retry: WaitingRetry) -> Int? {
         let first = progress.retryTable.firstDeliveries[retry.sequence]
+        let limit: UInt16 = progress.retryTable.attemptLimits[retry.sequence]
         removeRetries(from: retry.sequence, to: retry.sequence.next)
         take(OpenMessage(retry))
         setFirstDelivery(first, of: retry.sequence)
+        setAttemptLimit(limit, of: retry.sequence)
         progress.open.setError(retry.error, of: retry.sequence)
         return progress.open.position(of: retry.sequence)
     }

@@ -40,12 +40,14 @@ struct Redelivery {
         policy = new
         var spent: [Sequence] = []
         tracker.progress.open.visitAll { open in
-            if open.stage == .due, new.isLastDelivery(open), !old.isLastDelivery(open) {
+            if open.stage == .due, new.isLastDelivery(open, in: tracker.progress),
+                !old.isLastDelivery(open, in: tracker.progress)
+            {
                 spent.append(open.sequence)
             }
         }
         makeDue(spent, &tracker, host)
-        if !old.usesRetryTable { scheduleDelayed(in: tracker.progress.open) }
+        if !old.usesRetryTable { scheduleDelayed(in: tracker.progress) }
         guard !new.hasSameWaits(as: old) else { return }
         let now = host.now
         let time = host.time
@@ -100,19 +102,18 @@ struct Redelivery {
         else { return }
         var delay = delay
         let open = tracker.progress.open[position]
-        if policy.diesAtNextPull(open) {
+        if policy.diesAtNextPull(open, in: tracker.progress) {
             tracker.setError(reason, at: position, host)
             return retry(at: position, after: 0, &tracker, host)
         }
+        let isLast: Bool = policy.isLastDelivery(open, in: tracker.progress)
         if policy.tracksFailures {
-            guard !policy.isLastDelivery(open) else {
+            guard !isLast else {
                 return giveUp(at: position, error: reason.isEmpty ? "nak" : reason, &tracker, host)
             }
             tracker.setError(reason, at: position, host)
         }
-        if delay == nil || delay == 0 && !policy.isOfQueue, policy.delays != nil,
-            !policy.isLastDelivery(open)
-        {
+        if delay == nil || delay == 0 && !policy.isOfQueue, policy.delays != nil, !isLast {
             delay = policy.delay(afterAttempt: open.attempts, host)
         }
         if delay ?? 0 > 0, policy.usesRetryTable { schedule.add(failed: open.sequence) }
@@ -137,10 +138,11 @@ struct Redelivery {
         tracker.store(retry)
     }
 
-    private mutating func scheduleDelayed(in open: OpenMessages) {
+    private mutating func scheduleDelayed(in progress: ConsumerProgress) {
         guard policy.usesRetryTable else { return }
-        open.visitAll {
-            if $0.wait == .delay, !policy.isLastDelivery($0) { schedule.add(failed: $0.sequence) }
+        progress.open.visitAll {
+            guard $0.wait == .delay, !policy.isLastDelivery($0, in: progress) else { return }
+            schedule.add(failed: $0.sequence)
         }
     }
 
@@ -208,9 +210,9 @@ struct Redelivery {
     /// Ends the wait for the deliveries that went to a subscriber who is gone.
     mutating func abandonLeases(_ tracker: inout ProgressTracker, _ host: any DispatchHost) {
         tracker.forEachOpen { tracker, position, open in
-            guard open.isLeased, open.mark != .canceling, !policy.isLastDelivery(open) else {
-                return
-            }
+            guard open.isLeased, open.mark != .canceling,
+                !policy.isLastDelivery(open, in: tracker.progress)
+            else { return }
             retry(at: position, after: 0, &tracker, host)
         }
     }
@@ -308,7 +310,8 @@ struct Redelivery {
     ) {
         guard !tracker.finishIfCanceling(at: position) else { return }
         let open = tracker.progress.open[position]
-        guard !policy.isLastDelivery(open) || policy.diesAtNextPull(open) else {
+        let isLast: Bool = policy.isLastDelivery(open, in: tracker.progress)
+        guard !isLast || policy.diesAtNextPull(open, in: tracker.progress) else {
             return giveUp(at: position, &tracker, host)
         }
         guard open.stage != .due else { return }
@@ -371,7 +374,7 @@ struct Redelivery {
     ) {
         isLogTrusted = isHandover
         if !tracker.progress.retryTable.isEmpty { schedule.inherit() }
-        scheduleDelayed(in: tracker.progress.open)
+        scheduleDelayed(in: tracker.progress)
         guard !tracker.progress.open.isEmpty else { return }
         tracker.forEachOpen { tracker, position, open in
             if open.wait == .send {
@@ -439,7 +442,8 @@ struct Redelivery {
         } else {
             setDeadline(at: position, host.now.adding(limit: min(span, max(left, grace))), &tracker)
         }
-        guard tracker.progress.isRecent(open), !policy.isLastDelivery(open) else { return }
+        guard tracker.progress.isRecent(open), !policy.isLastDelivery(open, in: tracker.progress)
+        else { return }
         tracker.update(at: position, .none) { $0.stage = .inherited }
     }
 

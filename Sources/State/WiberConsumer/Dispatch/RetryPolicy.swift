@@ -67,15 +67,19 @@ struct RetryPolicy {
 
     func hasSameWaits(as other: RetryPolicy) -> Bool { waits == other.waits }
 
-    func isLastDelivery(_ open: OpenMessage) -> Bool {
-        deliveriesMax > 0 && open.attempts >= deliveriesMax
+    /// Returns whether a message has reached its own limit of attempts, or else the consumer's.
+    func isLastDelivery(_ open: OpenMessage, in progress: borrowing ConsumerProgress) -> Bool {
+        let own = UInt64(progress.attemptLimit(of: open.sequence))
+        let limit: UInt64 = own > 0 ? own : deliveriesMax
+        return limit > 0 && open.attempts >= limit
     }
 
     /// Returns whether a job without a further attempt stays due until a pull would get it.
     ///
     /// Its worker can succeed meanwhile, which is too late once the job is in a dead-letter queue.
-    func diesAtNextPull(_ open: OpenMessage) -> Bool {
-        open.terms.diesLate && open.terms.end == .timeout && isLastDelivery(open)
+    func diesAtNextPull(_ open: OpenMessage, in progress: borrowing ConsumerProgress) -> Bool {
+        guard open.terms.diesLate, open.terms.end == .timeout else { return false }
+        return isLastDelivery(open, in: progress)
     }
 
     /// Returns how soon the next delivery of an open message must be in the log.

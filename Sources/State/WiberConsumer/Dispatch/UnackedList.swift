@@ -29,7 +29,7 @@ struct UnackedList {
             next = progress.open.position(after: position)
             guard open.deliveries > 0 else { continue }
             var message = UnackedMessage(open, takeover: takeover, now: host.now)
-            if policy.isLastDelivery(open) { message.nextAttemptMilliseconds = nil }
+            if policy.isLastDelivery(open, in: progress) { message.nextAttemptMilliseconds = nil }
             message.isBlocking = isFull || keys?.scheduler.isBlocking(open.sequence) == true
             messages.append(message)
         }

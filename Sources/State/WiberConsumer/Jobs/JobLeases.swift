@@ -75,6 +75,8 @@ final class JobLeases {
             guard size <= queue.pulls.bytesLeft else { return queue.pulls.refuseForSize(host) }
         }
         reserve(job.sequence, storedFrom: job.time, size: size, at: position, &queue, &pass, host)
+        guard let limit = host.attemptLimit(of: job) else { return }
+        queue.tracker.setAttemptLimit(limit, of: job.sequence)
     }
 
     /// Reserves a job for the pull whose turn it is, and charges that pull `size` bytes.

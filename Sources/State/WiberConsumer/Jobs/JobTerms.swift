@@ -87,13 +87,14 @@ struct LoggedTerms {
     var terms = JobTerms()
     var recipient: Recipient?
     var firstDeliveredAt = Timestamp.zero
+    var attemptsMax: UInt16 = 0
 
     init() {}
 
     init(from reader: inout ByteReader) throws(CodecError) {
         terms = try JobTerms(from: &reader)
         let flags = try reader.integer(UInt8.self)
-        guard flags < 4 else { throw .invalid(field: "terms", value: UInt64(flags)) }
+        guard flags < 8 else { throw .invalid(field: "terms", value: UInt64(flags)) }
         if flags & 1 != 0 {
             recipient = Recipient(
                 pull: try reader.integer(),
@@ -102,19 +103,22 @@ struct LoggedTerms {
             )
         }
         if flags & 2 != 0 { firstDeliveredAt = try reader.identifier() }
+        if flags & 4 != 0 { attemptsMax = try reader.integer() }
     }
 }
 
 extension ProgressRun {
     func encodeTerms(into bytes: inout [UInt8]) {
         terms.encode(into: &bytes)
-        bytes.append((recipient == nil ? 0 : 1) | (firstDeliveredAt == .zero ? 0 : 2))
+        let flags: UInt8 = (recipient == nil ? 0 : 1) | (firstDeliveredAt == .zero ? 0 : 2)
+        bytes.append(attemptsMax == 0 ? flags : flags | 4)
         if let recipient {
             bytes.appendInteger(recipient.pull)
             bytes.appendInteger(recipient.channel)
             bytes.appendInteger(recipient.number)
         }
         if firstDeliveredAt > .zero { bytes.appendInteger(firstDeliveredAt.rawValue) }
+        if attemptsMax > 0 { bytes.appendInteger(attemptsMax) }
     }
 }
 

@@ -33,6 +33,8 @@ struct RetryTable: Sendable {
     private var keyCounts: [Int: Int32] = [:]
     /// A job keeps its entry until it is removed.
     var firstDeliveries = FirstDeliveries()
+    /// The same holds for these entries.
+    var attemptLimits = AttemptLimits()
     private(set) var count = 0
     /// The number of entries that are ``WaitingRetry/isListed``.
     private(set) var listedCount = 0
@@ -46,6 +48,7 @@ struct RetryTable: Sendable {
     var memoryBytes: Int {
         (count + pages.count * Self.growth) * MemoryLayout<WaitingRetry>.stride
             + keyCounts.count * Self.keyBytes + firstDeliveries.memoryBytes
+            + attemptLimits.memoryBytes
     }
 
     func count(ofKey hash: Int) -> Int { Int(keyCounts[hash] ?? 0) }
@@ -106,6 +109,7 @@ struct RetryTable: Sendable {
             for index in range {
                 let retry = pages[page].entries[index]
                 firstDeliveries[retry.sequence] = .zero
+                attemptLimits[retry.sequence] = 0
                 if tally(retry, -1) { released(retry.keyHash) }
             }
             pages[page].entries.removeSubrange(range)
@@ -162,6 +166,7 @@ struct RetryTable: Sendable {
         var shared = Pages(table: self)
         shared.table.keyCounts = [:]
         shared.table.firstDeliveries = FirstDeliveries()
+        shared.table.attemptLimits = AttemptLimits()
         return shared
     }
 

@@ -79,6 +79,7 @@ extension ProgressRun {
     init(_ retry: WaitingRetry, in table: borrowing RetryTable) {
         self.init(.retrying, first: retry.sequence, end: retry.sequence.next)
         firstDeliveredAt = table.firstDeliveries[retry.sequence]
+        attemptsMax = table.attemptLimits[retry.sequence]
         deliveries = retry.deliveries
         dueAt = retry.dueAt
         keyHash = retry.keyHash

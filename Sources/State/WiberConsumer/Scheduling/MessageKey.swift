@@ -7,6 +7,8 @@ public struct MessageKey {
     /// The ``StableHash`` of the key, which is never 0; `nil` without a key.
     let hash: Int?
     let priority: MessagePriority
+    /// Whether the message is a job with its own limit of attempts.
+    public var hasAttemptLimit: Bool = false
     /// The time at which the message was stored.
     let time: Timestamp
 

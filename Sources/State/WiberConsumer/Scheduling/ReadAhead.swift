@@ -46,6 +46,8 @@ final class ReadAhead {
     private var lastSent = (sequence: Sequence.zero, size: 0)
     /// No waiting message that the scheduler knows was stored before this time.
     private(set) var oldestTime = Timestamp(.max)
+    /// No later job has its own limit of attempts, for which its reservation must read it.
+    private(set) var lastWithLimit = Sequence.zero
     /// The number of messages that were read since the last one with a key.
     private var keylessStreak: UInt64 = 0
     private var hasSeenKey = false
@@ -356,6 +358,7 @@ final class ReadAhead {
             }
             let isRead = host.withKey(at: open.sequence, readsAhead: false) {
                 scheduler.add(inFlight: open.sequence, $0, now: host.now)
+                if $0.hasAttemptLimit { lastWithLimit = max(lastWithLimit, open.sequence) }
             }
             guard isRead else { return .reading }
             if open.stage == .due { scheduler.retry(open.sequence, now: host.now) }
@@ -437,6 +440,7 @@ final class ReadAhead {
                 return
             }
             scheduler.add(sequence, key, now: host.now)
+            if key.hasAttemptLimit { lastWithLimit = max(lastWithLimit, sequence) }
             if let hash = key.hash, retries.count(ofKey: hash) > 0 {
                 scheduler.setHasWaitingRetries(true, for: key, now: host.now)
             }

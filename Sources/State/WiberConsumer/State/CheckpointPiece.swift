@@ -86,10 +86,12 @@ public struct CheckpointPiece: Sendable {
 
     private mutating func add(_ run: ProgressRun, before limit: Sequence) throws(CodecError) {
         try Self.check(run.firstDelivery)
-        let timeBytes = run.firstDeliveredAt == .zero ? 0 : FirstDeliveries.entryBytes
+        let columnBytes: Int =
+            (run.firstDeliveredAt == .zero ? 0 : FirstDeliveries.entryBytes)
+            + (run.attemptsMax == 0 ? 0 : AttemptLimits.entryBytes)
         if run.kind == .retrying {
             guard run.end <= limit else { throw .invalid(field: "run", value: run.first.rawValue) }
-            memoryBytes += MemoryLayout<WaitingRetry>.stride + RetryTable.keyBytes + timeBytes
+            memoryBytes += MemoryLayout<WaitingRetry>.stride + RetryTable.keyBytes + columnBytes
             return
         }
         let isExhausted = run.kind == .exhausted
@@ -106,7 +108,7 @@ public struct CheckpointPiece: Sendable {
             ends.open = run.end
             let each =
                 MemoryLayout<OpenMessage>.stride + (run.cause?.memoryBytes ?? 0)
-                + (run.recipient == nil ? 0 : 48) + timeBytes
+                + (run.recipient == nil ? 0 : 48) + columnBytes
             memoryBytes += Int(run.length) * each
         }
     }

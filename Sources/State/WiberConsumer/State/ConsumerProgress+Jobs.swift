@@ -96,6 +96,11 @@ extension ConsumerProgress {
         return retryTable[sequence].map { OpenMessage($0) }
     }
 
+    /// Returns the own limit of a job that is open or waits for a retry; 0 if it has none.
+    func attemptLimit(of sequence: Sequence) -> UInt16 {
+        max(open.attemptLimits[sequence], retryTable.attemptLimits[sequence])
+    }
+
     /// Returns the first messages from `start` up to the cursor that are in one of `phases`.
     public func jobs(in phases: [JobProgress.Phase], from start: Sequence, limit: Int) -> [Sequence]
     {

@@ -99,6 +99,8 @@ struct ProgressRun: Equatable, Sendable {
     var priority = MessagePriority.normal
     /// Whether the message of such a run was late for event-time order.
     var wasLate = false
+    /// The jobs' entry in ``AttemptLimits``.
+    var attemptsMax: UInt16 = 0
     var terms = JobTerms()
     /// The recipient of the first job; each later one has the next number.
     var recipient: Recipient?
@@ -124,6 +126,7 @@ struct ProgressRun: Equatable, Sendable {
         terms = message.terms
         recipient = open.recipient(of: message.sequence)
         firstDeliveredAt = open.firstDeliveries[message.sequence]
+        attemptsMax = open.attemptLimits[message.sequence]
         guard message.stage == .dead else { return }
         (kind, cause) = (.dead, open.cause(ofDeath: message.sequence))
         if Mutant.deadLoggedAsDone.isOn { self = Self(.done, first: first, end: end) }
@@ -135,9 +138,12 @@ struct ProgressRun: Equatable, Sendable {
     var encodedBytes: Int {
         (error == .absent ? 32 : 40) + (cause?.textLength ?? 0) + (hasTerms ? 9 : 0)
             + (recipient == nil ? 0 : 24) + (firstDeliveredAt == .zero ? 0 : 8)
+            + (attemptsMax == 0 ? 0 : 2)
     }
 
-    var hasTerms: Bool { terms != JobTerms() || recipient != nil || firstDeliveredAt > .zero }
+    var hasTerms: Bool {
+        terms != JobTerms() || recipient != nil || firstDeliveredAt > .zero || attemptsMax > 0
+    }
 
     /// Extends the run by the one that follows it, if the two make the same statement.
     mutating func merge(_ next: ProgressRun) -> Bool {
@@ -145,7 +151,7 @@ struct ProgressRun: Equatable, Sendable {
             next.deliveries == deliveries, next.wait == wait, next.dueAt == dueAt,
             next.cause == cause, next.error == error, kind != .retrying,
             next.terms == terms, next.recipient == recipient?.advanced(by: length),
-            next.firstDeliveredAt == firstDeliveredAt,
+            next.firstDeliveredAt == firstDeliveredAt, next.attemptsMax == attemptsMax,
             next.firstDelivery == (firstDelivery == 0 ? 0 : firstDelivery &+ length)
         else { return false }
         end = next.end
@@ -324,6 +330,7 @@ public struct ConsumerProgress: Sendable {
             exhausted.remove(from: run.first, to: run.end)
             retryTable.insert(WaitingRetry(run))
             retryTable.firstDeliveries[run.first] = run.firstDeliveredAt
+            retryTable.attemptLimits[run.first] = run.attemptsMax
         case .open, .late, .dead, .canceling:
             exhausted.remove(from: run.first, to: run.end)
             for offset in 0..<run.length {
@@ -337,6 +344,7 @@ public struct ConsumerProgress: Sendable {
                 open.insert(message)
                 open.setRecipient(run.recipient?.advanced(by: offset), of: message.sequence)
                 open.firstDeliveries[message.sequence] = run.firstDeliveredAt
+                open.attemptLimits[message.sequence] = run.attemptsMax
                 open.setError(run.error, of: message.sequence)
                 if let cause = run.cause, let position = open.position(of: message.sequence) {
                     open.markDead(at: position, cause)

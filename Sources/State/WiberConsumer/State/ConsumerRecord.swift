@@ -33,7 +33,8 @@ public import WiberBase
 ///
 /// Bits 4 and 5 of a run's kind are its ``RetryTimer/Wait``. With bit 7, an error u64 follows the
 /// kind. With bit 6, the ``JobTerms`` come next, and then a byte of flags. With 1, a ``Recipient``
-/// follows as three u64. With 2, the time of the first delivery follows as a u64.
+/// follows as three u64. With 2, the time of the first delivery follows as a u64. With 4, from
+/// feature level 2 on, the job's own limit of attempts follows as a u16.
 enum ConsumerRecord: Equatable {
     /// Creates or updates the consumer with this ID, and replaces any other of the same name.
     case define(ConsumerDefinition)
@@ -238,6 +239,7 @@ enum ConsumerRecord: Equatable {
         run.terms = job.terms
         run.recipient = job.recipient
         run.firstDeliveredAt = job.firstDeliveredAt
+        run.attemptsMax = job.attemptsMax
         run.dueAt = try reader.identifier()
         guard kind == .dead else { return run }
         run.cause = try cause(&reader)
@@ -268,6 +270,7 @@ enum ConsumerRecord: Equatable {
         run.error = error
         run.terms = job.terms
         run.firstDeliveredAt = job.firstDeliveredAt
+        run.attemptsMax = job.attemptsMax
         run.deliveries = try reader.integer()
         run.dueAt = try reader.identifier()
         run.keyHash = Int(truncatingIfNeeded: try reader.integer(UInt64.self))

@@ -46,6 +46,8 @@ extension StoredConsumer {
             part.progress.retryTable.insert(retry)
             part.progress.retryTable.firstDeliveries[retry.sequence] =
                 progress.retryTable.firstDeliveries[retry.sequence]
+            part.progress.retryTable.attemptLimits[retry.sequence] =
+                progress.retryTable.attemptLimits[retry.sequence]
         }
         if let end { part.progress.rewind(to: end) }
         var size = 0

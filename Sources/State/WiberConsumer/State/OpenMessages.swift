@@ -101,6 +101,8 @@ struct OpenMessages: Sendable {
     private var recipients: [UInt64: Recipient] = [:]
     /// A job keeps its entry until it is removed or replaced.
     var firstDeliveries = FirstDeliveries()
+    /// The same holds for these entries.
+    var attemptLimits = AttemptLimits()
 
     var isEmpty: Bool { count == 0 }
     /// The number of messages that wait for an acknowledgement.
@@ -108,6 +110,7 @@ struct OpenMessages: Sendable {
     var memoryBytes: Int {
         room.slots(for: entries.count) * MemoryLayout<OpenMessage>.stride + deathBytes
             + errors.count * 32 + recipients.count * 48 + firstDeliveries.memoryBytes
+            + attemptLimits.memoryBytes
     }
     var first: OpenMessage? { head < entries.count ? entries[head] : nil }
 
@@ -223,6 +226,7 @@ struct OpenMessages: Sendable {
         if !errors.isEmpty { errors[message.sequence] = nil }
         setRecipient(nil, of: message.sequence)
         firstDeliveries[message.sequence] = .zero
+        attemptLimits[message.sequence] = 0
         guard message.stage == .dead else { return }
         deathBytes -= deaths.removeValue(forKey: message.sequence)?.memoryBytes ?? 0
         if deaths.isEmpty { deaths = [:] }

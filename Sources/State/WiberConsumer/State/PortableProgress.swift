@@ -45,6 +45,7 @@ extension ConsumerProgress {
     /// Whether there is state that a ``PortableProgress`` lacks, so that Wiber's records must follow.
     public var needsOwnRecords: Bool {
         !waiting.isEmpty || retryBytes > 0 || !keyRecords.isEmpty || hasCanceling
+            || !open.attemptLimits.isEmpty
     }
 }
 

@@ -8,6 +8,9 @@ struct JobCopyTests {
         "key": "subject:2", "retry": "1h..2h", "replicas": "1", "max_waiting": "77",
         "expire_after": "5m",
     ]
+    private static let oneAttempt: [String: String] = [
+        "key": "subject:2", "retry": "1h..2h", "replicas": "1", "attempts": "1",
+    ]
     private static let next = "$JS.API.CONSUMER.MSG.NEXT.mail.workers"
 
     /// A client of a site that has the queue.
@@ -65,6 +68,47 @@ struct JobCopyTests {
         #expect(site.send("$JS.API.QUEUE.INFO.mail").number(of: "waiting") == 2)
         site.harness.run(for: .seconds(180))
         for id in ["released", "unique"] { #expect(try site.job(id).lastError == "expired") }
+    }
+
+    /// Leaves a running and a retrying job, whose limits exceed that of their queue.
+    private func fillWithLimits(_ site: Site) {
+        site.send("mail.a.x", header: "Nats-Msg-Id: retrying\r\nWiber-Max-Attempts: 2")
+        site.send(Self.next, "1")
+        site.send(site.client.lastReplySubject, #"-NAK {"reason":"boom"}"#)
+        site.send("mail.a.x", header: "Nats-Msg-Id: running\r\nWiber-Max-Attempts: 2")
+        site.send(Self.next, #"{"batch":1,"wiber_lease":120000000000}"#)
+        site.harness.run(for: .seconds(15))
+    }
+
+    private func checkLimits(_ site: Site) throws {
+        #expect(try site.job("running").state == .running)
+        site.harness.run(for: .seconds(130))
+        #expect(try site.job("running").state == .retrying)
+        site.send("$JS.API.JOB.RETRY.mail.a", #"{"id":"retrying"}"#)
+        site.send(Self.next, "1")
+        site.send(site.client.lastReplySubject, #"-NAK {"reason":"boom"}"#)
+        site.harness.run(for: .seconds(1))
+        let job: JobStatus = try site.job("retrying")
+        #expect(job.state == .dead && job.attempts == 2)
+    }
+
+    @Test func `a backup has the limits of single jobs`() throws {
+        let old = JobDesk(Self.oneAttempt).harness
+        fillWithLimits(connect(old))
+        let new = NodeHarness.stream(nodes: 1)
+        new.run(for: .seconds(30))
+        try new.restore(old.backUp("mail", at: 0), as: "mail", at: 0, keepsSubjects: true)
+        #expect(new.run { new.isSettled("mail") })
+        try checkLimits(connect(new))
+    }
+
+    @Test func `a standby has the limits of single jobs`() throws {
+        let sites = LaggingStandby()
+        try sites.addQueue(Self.oneAttempt)
+        sites.follow()
+        fillWithLimits(Site(harness: sites.harness, client: sites.primary))
+        sites.promote()
+        try checkLimits(Site(harness: sites.harness, client: sites.standby))
     }
 
     @Test func `a restored queue goes on where its backup was taken`() throws {

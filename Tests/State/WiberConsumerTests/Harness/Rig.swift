@@ -105,6 +105,8 @@ final class FakeHost: DispatchHost {
 
     func isExpired(_ job: Message) -> Bool { false }
 
+    func attemptLimit(of job: Message) -> UInt16? { nil }
+
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
         reaches[String(decoding: subject, as: UTF8.self)] ?? .open
     }

@@ -88,6 +88,12 @@ struct AttemptLimitTests {
         #expect(desk.state("own") == state)
     }
 
+    @Test func `it is refused while a node of the previous version could join`() {
+        let desk = JobDesk { $0.release = .previous }
+        let reply: String = desk.publish("x", "Wiber-Max-Attempts: 2")
+        #expect(reply.contains("Wiber-Max-Attempts needs version 0.5"), "\(reply)")
+    }
+
     @Test(arguments: ["0", "-1", "10001", "70000", "two", "1.5", ""])
     func `an invalid limit is refused`(value: String) {
         let desk = JobDesk()

@@ -146,6 +146,7 @@ struct FindingKindTests {
             if kind == .workersBlocked { info.blockedSince = FindingKindTests.now }
             if kind == .jobsFailing { info.failingAttempts = 12 }
             if kind == .deadJobsExpiring { info.deadDeletion = FindingKindTests.now }
+            if kind == .workflowsStuck { info.stuckWorkflows = 2 }
             if kind == .workersSilent { info.silentSince = FindingKindTests.now }
             scan.jobs.queues["orders"]?.info = info
         }
@@ -256,7 +257,7 @@ struct FindingKindTests {
             case .queueIncomplete: makeIncompleteQueue()
             case .runsMissed: makeQueue(missed: [("nightly", FindingKindTests.now)])
             case .noWorkers, .workersBlocked, .workersSilent, .queuePaused, .jobsFailing,
-                .deadJobsExpiring:
+                .deadJobsExpiring, .workflowsStuck:
                 causeQueueProblem(kind)
             case .jobsDead: makeQueue(dead: 2)
             case .deadQueueMissing, .movesBlocked, .moveTaskFailed, .deadQueueJobs:
@@ -417,6 +418,7 @@ struct FindingKindTests {
         situation.makeQueue()
         var info = QueueInfo()
         info.jobs.retrying = 4
+        info.jobs.blocked = 7
         (info.workers, info.isPaused) = (3, true)
         info.oldest = Timestamp(Self.now.rawValue - 90 * Self.second)
         let reply = QueueInfo.table.encode(info)
@@ -430,9 +432,44 @@ struct FindingKindTests {
             return .message(reply)
         }
         let metrics = scan.metrics(at: Self.now)
-        #expect(metrics.map(\.value) == [0, 0, 0, 4, 0, 0, 90, 3, 1])
+        #expect(metrics.map(\.value) == [0, 0, 0, 4, 0, 0, 7, 90, 3, 1, 0])
         let line = #"wiber_queue_jobs{queue="orders",state="retrying"} 4"#
         #expect(MetricsText.render(metrics).contains(line))
+    }
+
+    @Test func `a stuck workflow is named only to a user who may list the jobs`() async throws {
+        var situation = Situation()
+        situation.makeQueue()
+        var info = QueueInfo()
+        info.stuckWorkflows = 2
+        info.jobs.blocked = 9
+        var job = JobStatus()
+        (job.id, job.step, job.lastError) = ("mail-3", 3, "mailbox full")
+        var workflow = WorkflowStatus()
+        (workflow.name, workflow.key, workflow.failed) = ("order 17", "acme", [job])
+        workflow.jobs.dead = 1
+        var page = WorkflowPage()
+        page.workflows = [workflow]
+        let (counts, list) = (QueueInfo.table.encode(info), WorkflowPage.table.encode(page))
+        situation.scan.jobs = await QueueScan.run(
+            in: situation.state,
+            chosen: \.hasLeader,
+            timeMax: .seconds(3_600)
+        ) { _, subject, _ in .message(subject == "JOB.LIST.orders" ? list : counts) }
+        let metrics = MetricsText.render(situation.scan.jobs.metrics(at: Self.now))
+        #expect(metrics.contains(#"wiber_queue_stuck_workflows{queue="orders"} 2"#))
+
+        var consumers = Diagnosis.Consumers(scan: situation.scan)
+        let findings = QueueFindings.all(in: situation.state, consumers)
+        #expect(findings.map(\.kind) == [.workflowsStuck])
+        let shown = try #require(findings.first).text()
+        #expect(shown.cause.contains(#""order 17" has the dead job "mail-3" in step 3"#))
+        #expect(shown.remedy.contains("`wiber workflow retry orders 'order 17' --key acme`"))
+
+        consumers.showsErrors = { _ in false }
+        let hidden = try #require(QueueFindings.all(in: situation.state, consumers).first).text()
+        #expect(!(hidden.cause + hidden.remedy).contains("order 17"))
+        #expect(hidden.remedy.contains("`wiber workflow ls orders --state stuck`"))
     }
 
     @Test func `too little memory names the largest budget`() throws {

@@ -84,7 +84,7 @@ const pagesOfKinds: Record<string, string | undefined> = {
 
 const queueKinds = [
   "no_workers", "workers_blocked", "workers_silent", "jobs_failing", "queue_paused", "dead_jobs_expiring",
-  "dead_queue_missing", "moves_blocked", "move_task_failed", "dead_queue_jobs",
+  "dead_queue_missing", "moves_blocked", "move_task_failed", "dead_queue_jobs", "workflows_stuck",
 ];
 
 /** The page on which the user sees the details, and can act. */

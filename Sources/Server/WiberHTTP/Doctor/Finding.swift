@@ -67,6 +67,7 @@ struct Finding: Sendable {
         case backupOld = "backup_old"
         case archiveBehind = "archive_behind"
         case deadLetters = "dead_letters"
+        case workflowsStuck = "workflows_stuck"
         case jobsDead = "jobs_dead"
         case deadQueueJobs = "dead_queue_jobs"
         case hubDisconnected = "hub_disconnected"
@@ -214,6 +215,7 @@ extension Finding.Kind {
         .jobsFailing: ("queue", "with failing jobs"),
         .queuePaused: ("paused queue", ""),
         .runsMissed: ("queue", "with missed runs"),
+        .workflowsStuck: ("queue", "with stuck workflows"),
         .jobsDead: ("queue", "with dead jobs"),
         .deadJobsExpiring: ("queue", "about to delete dead jobs"),
         .deadQueueMissing: ("queue", "with a missing dead-letter queue"),
@@ -272,7 +274,7 @@ extension Finding.Kind {
         case .jobsUnmatched: of("work queue", "with unmatched jobs")
         case .queueIncomplete, .noWorkers, .workersBlocked, .workersSilent, .queuePaused,
             .runsMissed, .jobsDead, .deadQueueMissing, .movesBlocked, .moveTaskFailed,
-            .deadQueueJobs, .jobsFailing, .deadJobsExpiring:
+            .deadQueueJobs, .jobsFailing, .deadJobsExpiring, .workflowsStuck:
             Self.queuePhrases[self].map { of($0.noun, $0.rest) }
         case .retriesFull: of("consumer", "without memory for retries")
         case .backlogHeld: of("consumer", "with planned waits")

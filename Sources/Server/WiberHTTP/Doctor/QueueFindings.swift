@@ -32,9 +32,11 @@ enum QueueFindings {
                 all.append(info.failingAttempts.map { failing(in: topic.name, attempts: $0) })
                 all.append(info.deadDeletion.map { expiring(in: topic.name, at: $0) })
                 all.append(paused(topic.name, info))
+                let oldest = consumers.showsErrors(topic.name) ? queue.stuckWorkflow : nil
+                all.append(stuck(in: topic.name, count: info.stuckWorkflows, oldest: oldest))
             }
             all.append(missed(in: topic.name, queue.missed.map { ($0.name, age($0.time)) }))
-            all.append(dead(in: topic.name, count: queue.info?.stayingDeadCount ?? 0))
+            all.append(queue.info.flatMap { dead(in: topic.name, $0) })
         }
         return all.compactMap(\.self)
     }
@@ -191,8 +193,52 @@ enum QueueFindings {
         }
     }
 
+    /// A notice, as for the dead jobs that cause it.
+    private static func stuck(
+        in queue: TopicName,
+        count: UInt64,
+        oldest: WorkflowStatus?
+    ) -> Finding? {
+        guard count > 0 else { return nil }
+        return Finding(severity: .notice, kind: .workflowsStuck, topic: queue, weight: count) {
+            let list: String =
+                "`\(shell: "wiber workflow ls \(queue.name) --state stuck")` lists the stuck workflows."
+            return .init(
+                title: "Queue \(queue) has \(Wording.count(count, "stuck workflow"))",
+                cause: "A dead or missing job blocks all later steps of its workflow."
+                    + (oldest.map(failure(of:)) ?? ""),
+                remedy: (oldest.map { repair(of: $0, in: queue) } ?? "") + list
+            )
+        }
+    }
+
+    /// Users have written the names and the error, so their control characters are escaped.
+    private static func failure(of workflow: WorkflowStatus) -> String {
+        let start: String = " Workflow \(workflow.name.debugDescription)"
+        guard let job = workflow.failed.first else {
+            let missing: String = "\(start) lacks \(Wording.count(workflow.missing, "job"))."
+            return workflow.missing > 0 ? missing : "\(start) has a dead job."
+        }
+        let error: String = JobErrorText.summary(of: job.lastError)
+        return "\(start) has the dead job \(job.id.debugDescription) in step \(job.step)"
+            + (error.isEmpty ? "." : ", with the error \(error.debugDescription).")
+    }
+
+    private static func repair(of workflow: WorkflowStatus, in queue: TopicName) -> String {
+        let key: ShellCommand = .option("--key", workflow.key.isEmpty ? nil : workflow.key)
+        let names: ShellCommand = "\(queue.name) \(workflow.name)\(key)"
+        guard workflow.jobs.dead > 0 else {
+            return "Repeat the request that has added its jobs, or go on without them with"
+                + " `\(shell: "wiber workflow skip \(names)")`. "
+        }
+        return "Fix the cause, and then run `\(shell: "wiber workflow retry \(names)")`. "
+    }
+
     /// A queue keeps its dead jobs, and one tenant's bad job is no fault of the cluster.
-    private static func dead(in queue: TopicName, count: UInt64) -> Finding? {
+    private static func dead(in queue: TopicName, _ info: QueueInfo) -> Finding? {
+        let count: UInt64 = info.stayingDeadCount
+        let warning: String =
+            info.stuckWorkflows > 0 ? " That also cancels the later steps of their workflows." : ""
         guard count > 0 else { return nil }
         return Finding(severity: .notice, kind: .jobsDead, topic: queue, weight: count) {
             .init(
@@ -203,7 +249,7 @@ enum QueueFindings {
                     "`\(shell: "wiber job ls \(queue.name) --state dead")` shows the errors. Fix"
                     + " their cause, and then run"
                     + " `\(shell: "wiber job retry \(queue.name) --state dead")`, or delete the"
-                    + " jobs with `\(shell: "wiber job cancel \(queue.name) --state dead")`."
+                    + " jobs with `\(shell: "wiber job cancel \(queue.name) --state dead")`.\(warning)"
             )
         }
     }

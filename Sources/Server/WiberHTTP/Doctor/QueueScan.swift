@@ -18,6 +18,8 @@ struct QueueScan: Sendable {
         var lastTask: MoveTask?
         /// The main line of the reason why a job was handed back, if that happens too often.
         var releaseReason: String?
+        /// The oldest stuck workflow, if the leader has named one.
+        var stuckWorkflow: WorkflowStatus?
     }
 
     /// The maximum number of queues that get metrics.
@@ -80,6 +82,18 @@ struct QueueScan: Sendable {
                     .map { JobErrorText.summary(of: $0.lastError) }
             }
         }
+        if queue.info?.stuckWorkflows != 0 {
+            var query: JobQuery = JobQuery()
+            query.workflows = .stuck
+            query.limit = 1
+            repeat {
+                guard let reply = try? await call(.jobList, JobQuery.table.encode(query)),
+                    let page = try? WorkflowPage.table.decode(reply.bytes)
+                else { break }
+                queue.stuckWorkflow = page.workflows.first
+                query.from = page.next
+            } while queue.stuckWorkflow == nil && query.from > 0
+        }
         if hasSources {
             queue.lastTask = try MoveTasks.table.decode(try await call(.moveList).bytes).tasks.first
         }
@@ -108,6 +122,7 @@ struct QueueScan: Sendable {
                 ("delayed", info.jobs.delayed), ("waiting", info.jobs.waiting),
                 ("running", info.jobs.running), ("retrying", info.jobs.retrying),
                 ("dead", info.stayingDeadCount), ("moving", info.moving),
+                ("blocked", info.jobs.blocked),
             ]
             let jobs = counts.map { state, count in
                 Metric.gauge("wiber_queue_jobs", "Jobs of the queue, by their state.", count)
@@ -129,6 +144,11 @@ struct QueueScan: Sendable {
                     "wiber_queue_paused",
                     "1 if the queue is paused, otherwise 0.",
                     info.isPaused ? 1 : 0
+                ),
+                .gauge(
+                    "wiber_queue_stuck_workflows",
+                    "Workflows of the queue that have a dead or a missing job.",
+                    info.stuckWorkflows
                 ),
             ]
             return jobs + others.map { $0.labelled(labels) }

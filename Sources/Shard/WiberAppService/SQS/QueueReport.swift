@@ -88,7 +88,7 @@ struct QueueReport {
             let waiting = info.jobs.retrying - min(info.dueRetries, info.jobs.retrying)
             // Without the moving jobs, an alarm on the queue's depth would end while they are here.
             return info.jobs.running &+ waiting &+ info.moving
-        case .delayedCount: return info?.jobs.delayed
+        case .delayedCount: return info.map { $0.jobs.delayed &+ $0.jobs.blocked }
         case .created: return created
         case .modified: return QueueNotes(topic.stream.metadata).modified ?? created
         case .visibilityTimeout: return consumer.map { ($0.number("ack_wait") ?? 0) / Self.second }

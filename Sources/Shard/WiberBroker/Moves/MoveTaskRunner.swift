@@ -133,13 +133,20 @@ package final class MoveTaskRunner: TopicComponent {
         // An earlier leader may have logged a problem that this one has not seen.
         let problem = problem ?? (task.problem.isEmpty ? nil : task.problem)
         task.state = problem == nil ? .completed : .failed
-        let (delayed, dead) = groups.withTopic(slot) {
-            ($0.forms.delayed.count, $0.forms.dead.count)
+        let (delayed, dead, blocked) = groups.withTopic(slot) {
+            ($0.forms.delayed.count, $0.forms.dead.count, $0.forms.blocked.count)
         }
-        let note =
-            "A task moves no delayed or dead jobs, and the queue has \(delayed + dead). Make them due"
-            + " with `wiber job retry`, and start another task."
-        task.problem = problem ?? (delayed + dead > 0 ? note : "")
+        var notes: [String] = []
+        if delayed + dead > 0 {
+            notes.append(
+                "A task moves no delayed or dead jobs, and the queue has \(delayed + dead). Make them"
+                    + " due with `wiber job retry`, and start another task."
+            )
+        }
+        if blocked > 0 {
+            notes.append("A task moves no blocked jobs, and the queue has \(blocked).")
+        }
+        task.problem = problem ?? notes.joined(separator: " ")
     }
 
     /// Lets up to `limit` jobs depart, and returns whether none is left.

@@ -14,7 +14,7 @@ extension APIError {
     static func overtakingJobs(in queue: ByteString) -> APIError {
         conflict(
             "Cannot lower the delay of the ordered queue \(queue): new jobs would overtake its"
-                + " delayed ones. Stop adding jobs, and wait until none is delayed."
+                + " delayed ones. Stop adding jobs, and wait until none is delayed or blocked."
         )
     }
 

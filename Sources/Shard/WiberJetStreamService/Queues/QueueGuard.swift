@@ -101,8 +101,11 @@ final class QueueGuard {
         guard QueuePlan(topic: new, consumer: consumer).isOrdered else { return verdict(nil) }
         ask(.queueInfo, [], about: old.qualifiedName) { response in
             do throws(APIError) {
-                let delayed: UInt64 = try QueueInfo.table.decode(try response.get()).jobs.delayed
-                verdict(delayed == 0 ? nil : .overtakingJobs(in: old.name))
+                // A job that waits to replace another one has its due time already.
+                let jobs: JobCounts = try QueueInfo.table.decode(try response.get()).jobs
+                verdict(
+                    jobs.delayed == 0 && jobs.blocked == 0 ? nil : .overtakingJobs(in: old.name)
+                )
             } catch {
                 verdict(error)
             }

@@ -45,7 +45,8 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Job",
                 subcommands: [
-                    QueueCommand.self, JobCommand.self, WorkCommand.self, ScheduleCommand.self,
+                    QueueCommand.self, JobCommand.self, WorkflowCommand.self, WorkCommand.self,
+                    ScheduleCommand.self,
                 ]
             ),
             CommandGroup(name: "Bucket", subcommands: [KeyValueCommand.self, ObjectCommand.self]),

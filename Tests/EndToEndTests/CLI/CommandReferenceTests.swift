@@ -64,7 +64,7 @@ extension EndToEnd {
             clientPortOnly: [
                 "sub", "req", "reply", "history", "delayed", "shell", "topic view", "topic promote",
                 "consumer", "queue", "job", "schedule", "kv", "object", "ping", "migrate", "bench",
-                "work", "topic export", "topic import",
+                "work", "workflow", "topic export", "topic import",
             ],
             "Needs only a node's data directory.": ["admin"],
             "Needs no running node.": [

@@ -177,6 +177,18 @@ extension JobCommand.Cancel: Interruptible {
     var leftover: String? { Leftover.repeatable }
 }
 
+extension WorkflowCommand.Retry: Interruptible {
+    var leftover: String? { "Some jobs may have been retried. Check `wiber workflow info`." }
+}
+
+extension WorkflowCommand.Skip: Interruptible {
+    var leftover: String? { "Some jobs may have been skipped. Check `wiber workflow info`." }
+}
+
+extension WorkflowCommand.Cancel: Interruptible {
+    var leftover: String? { Leftover.repeatable }
+}
+
 extension JobCommand.Retry: Interruptible {
     var leftover: String? { "Some jobs may have been retried. Check `wiber job ls`." }
 }

@@ -27,6 +27,27 @@ extension ClientOptions {
         return " If it has died, look for it in the dead-letter queue \(name)."
     }
 
+    /// Changes many jobs, and prints the sums as JSON or as the lines from `describe`.
+    func change(
+        _ jobs: JobSelection,
+        with endpoint: Endpoint,
+        describe: (JobChanges) -> String
+    ) async throws {
+        try await guarded {
+            let total: JobChanges = try await connected(as: "job") { server in
+                try await jobs.change(with: endpoint) { try await $0.send(with: server) }
+            }
+            switch output {
+            case .text:
+                for line in describe(total).split(separator: "\n") {
+                    Terminal.say(Terminal.safe(String(line)))
+                }
+            case .json:
+                Terminal.say(String(decoding: JobChanges.table.encode(total), as: UTF8.self))
+            }
+        }
+    }
+
     /// Sends a request about a queue, and prints the response as JSON or with `print`.
     ///
     /// `check` can turn a response into the command's failure.

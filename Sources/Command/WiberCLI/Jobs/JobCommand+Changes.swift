@@ -40,17 +40,8 @@ extension JobCommand {
             describe: (JobChanges) -> String
         ) async throws {
             let state = state.flatMap { JobState(rawValue: $0.rawValue) }
-            try await client.guarded {
-                let total = try await client.connected(as: "job") { server in
-                    try await JobSelection(in: queue, state: state, key: key)
-                        .change(with: endpoint) { try await $0.send(with: server) }
-                }
-                switch client.output {
-                case .text: Terminal.say(describe(total))
-                case .json:
-                    Terminal.say(String(decoding: JobChanges.table.encode(total), as: UTF8.self))
-                }
-            }
+            let jobs: JobSelection = JobSelection(in: queue, state: state, key: key)
+            try await client.change(jobs, with: endpoint, describe: describe)
         }
     }
 
@@ -65,6 +56,9 @@ extension JobCommand {
 
                 Without an ID, it cancels all jobs that have the state, the key or both, and prints \
                 their number. A script then needs --yes.
+
+                For a job of a workflow, this also cancels the later steps. To let them start, use \
+                `wiber workflow skip`.
 
                 Examples:
                   wiber job cancel mail welcome-42 --key acme
@@ -84,8 +78,7 @@ extension JobCommand {
                 output: client.output
             )
             try await selection.change(with: .jobCancel, client) { total in
-                let running = Units.count(total.canceling, "running job")
-                let note = "\(running) may still finish, but will get no further attempt."
+                let note: String = JobText.stillRunning(total.canceling)
                 guard selection.state != .running || total.canceling == 0 else { return note }
                 return "Canceled \(Units.count(total.changed, selection.noun)) \(selection.owner)."
                     + (total.canceling > 0 ? "\n" + note : "")
@@ -135,7 +128,7 @@ extension JobCommand {
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
-            guard let state = selection.state, state == .waiting || state == .running else {
+            guard let state = selection.state, [.blocked, .waiting, .running].contains(state) else {
                 return
             }
             throw ValidationError(

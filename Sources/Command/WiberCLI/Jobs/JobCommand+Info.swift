@@ -32,8 +32,8 @@ extension JobCommand {
             commandName: "info",
             abstract: "Show a job's state, progress, result, last error, headers and payload.",
             discussion: """
-                The state is delayed, waiting, running, retrying, canceling, dead, done or canceled. \
-                It is unknown if the queue never had the job, or no longer remembers it.
+                The state is blocked, delayed, waiting, running, retrying, canceling, dead, done or \
+                canceled. It is unknown if the queue never had the job, or no longer remembers it.
 
                 Control characters are escaped, and a payload that is not UTF-8 is shown in Base64. \
                 A terminal gets the first 4 KiB of the payload. For its exact bytes, use --raw. \

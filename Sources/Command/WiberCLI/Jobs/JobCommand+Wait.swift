@@ -8,13 +8,6 @@ import WiberTerminal
 
 extension JobCommand {
     struct Wait: AsyncParsableCommand {
-        /// The longest wait of one request.
-        ///
-        /// The client repeats a request after 10 seconds without a response, so this is shorter.
-        private static let requestWait = Duration.seconds(5)
-        /// How long a request is repeated while the queue has no leader.
-        private static let outageMax = Duration.seconds(30)
-
         static let configuration = CommandConfiguration(
             commandName: "wait",
             abstract: "Wait until a job has ended, and exit with its outcome.",
@@ -99,21 +92,10 @@ extension JobCommand {
 
         /// Returns the job's final status, or its status at the end of the timeout.
         private func awaitEnd(with server: WiberClient) async throws -> JobStatus {
-            let end = timeout.map { ContinuousClock.now + $0.duration }
-            while true {
-                let left = end.map { max($0 - .now, .zero) } ?? Self.outageMax
-                let wait = min(left, Self.requestWait)
-                let call = try QueueCall.job(
-                    .jobInfo,
-                    names.id,
-                    key: names.key,
-                    in: names.queue,
-                    wait: UInt64(wait / .nanoseconds(1))
-                )
-                // The last repeat needs time for its own wait, and for its response.
-                let limit = min(left, Self.outageMax) + wait + Self.requestWait
-                let job = try await call.send(with: server, repeatingFor: limit)
-                if job.state.isFinal || end.map({ .now >= $0 }) == true { return job }
+            try await LongWait(server: server, timeout: timeout?.duration).run { wait in
+                try .job(.jobInfo, names.id, key: names.key, in: names.queue, wait: wait)
+            } until: { (job: JobStatus) in
+                job.state.isFinal
             }
         }
 
@@ -123,7 +105,7 @@ extension JobCommand {
             let pause = JobText.pause(of: job)
             let error = JobText.error(of: job).map { " Last error: \($0)" } ?? ""
             return switch job.state {
-            case .done where job.isResultDropped || job.result == Queue.Job.Status.standIn.bytes:
+            case .done where job.lacksResult:
                 (6, "\(start) is done, but its result was too large, was erased or found no space.")
             case .done: (0, "\(start) is done.")
             case .dead where !job.movingTo.isEmpty:
@@ -140,4 +122,9 @@ extension JobCommand {
             }
         }
     }
+}
+
+extension JobStatus {
+    /// Whether the job had a result that the queue does not have.
+    var lacksResult: Bool { isResultDropped || result == Queue.Job.Status.standIn.bytes }
 }

@@ -69,7 +69,7 @@ struct JobCommand: ParsableCommand {
 
     /// The states by which jobs can be selected.
     enum State: String, CaseIterable, ExpressibleByArgument {
-        case delayed, waiting, running, retrying, dead
+        case blocked, delayed, waiting, running, retrying, dead
     }
 
     /// A state that has a list, which the finished jobs have too.

@@ -25,6 +25,11 @@ enum JobText {
         return " Skipped \(Units.count(count, "dead job")) whose ID an unfinished job has."
     }
 
+    /// A sentence about the jobs that a cancel has found running.
+    static func stillRunning(_ count: UInt64) -> String {
+        "\(Units.count(count, "running job")) may still finish, but will get no further attempt."
+    }
+
     static func exact(_ time: Timestamp) -> String {
         "\(time.rfc3339.prefix(19))Z (\(relative(time)))"
     }
@@ -65,6 +70,7 @@ enum JobText {
 
     static func rows(of counts: JobCounts) -> [DetailSection.Row] {
         [
+            ("Blocked", counts.blocked == 0 ? nil : Units.count(counts.blocked)),
             ("Delayed", Units.count(counts.delayed)),
             ("Waiting", Units.count(counts.waiting)),
             ("Running", Units.count(counts.running)),
@@ -77,11 +83,15 @@ enum JobText {
         let isLeased = job.state == .running || job.state == .canceling
         return [
             ("State", job.state.rawValue + (job.isQueuePaused ? " (the queue is paused)" : "")),
+            ("Skipped", job.isSkipped ? "yes, by an operator" : nil),
+            ("Blocked by", given(job.blockedBy)),
             ("Moving to", given(job.movingTo)),
             ("Source", given(job.source)),
             ("Source error", given(job.sourceError)),
             ("Key", given(job.key)),
             ("Subject", given(job.subject)),
+            ("Workflow", given(job.workflow)),
+            ("Step", job.step == 0 ? nil : "\(job.step)\(job.runsAlways ? " (runs always)" : "")"),
             ("Attempts", attempts(of: job)),
             ("Releases", job.releases == 0 ? nil : Units.count(job.releases)),
             ("Created", job.created == job.stored ? nil : job.created.map(exact)),
@@ -95,12 +105,12 @@ enum JobText {
     }
 
     /// The attempts that have started, with the job's own limit if it has one.
-    private static func attempts(of job: JobStatus) -> String? {
+    static func attempts(of job: JobStatus) -> String? {
         let limit: String = job.attemptsMax == 0 ? "" : " of \(Units.count(job.attemptsMax))"
         return job.attempts.map { Units.count($0) + limit }
     }
 
-    private static func result(of job: JobStatus) -> String? {
+    static func result(of job: JobStatus) -> String? {
         if job.isResultDropped { return "(too large, erased, or dropped for lack of space)" }
         if let json = job.result, json.count <= shownPayloadMax { return line(ofJSON: json) }
         return (job.result ?? job.resultBytes).map {
@@ -147,6 +157,21 @@ enum JobText {
         return lines.joined(separator: "\n")
     }
 
+    /// A blocked job has no attempt, no due time and no error.
+    private static func table(ofBlocked jobs: [JobStatus]) -> Table {
+        let rows: [[String]] = jobs.map { job in
+            let cells: [String?] = [
+                given(job.id), given(job.key), given(job.workflow),
+                job.step == 0 ? nil : "\(job.step)", given(job.blockedBy),
+            ]
+            return cells.map { $0 ?? "-" }
+        }
+        return Table(
+            columns: [.label, .text, .text, .number, .summary],
+            rows: [["ID", "KEY", "WORKFLOW", "STEP", "BLOCKED BY"]] + rows
+        )
+    }
+
     private static func rows(of task: FrameworkTask) -> [DetailSection.Row] {
         [
             ("Name", given(task.name)),
@@ -157,6 +182,7 @@ enum JobText {
     }
 
     static func table(of jobs: [JobStatus]) -> Table {
+        if jobs.allSatisfy({ $0.state == .blocked }) { return table(ofBlocked: jobs) }
         let hasTasks = jobs.contains { $0.task != nil }
         // The tasks need the width of an empty column.
         let showsErrors =

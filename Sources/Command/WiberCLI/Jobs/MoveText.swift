@@ -36,13 +36,17 @@ enum MoveText {
 
     /// A sentence about the jobs that no task moves; `nil` if the queue has none.
     static func leftovers(in queue: QueueInfo) -> String? {
-        let counts = [(queue.jobs.delayed, "delayed"), (queue.stayingDeadCount, "dead")].filter {
-            $0.0 > 0
-        }
+        let states: [(count: UInt64, name: String)] = [
+            (queue.jobs.delayed, "delayed"), (queue.stayingDeadCount, "dead"),
+            (queue.jobs.blocked, "blocked"),
+        ]
+        let counts = states.filter { $0.count > 0 }
         guard let first = counts.first else { return nil }
-        let jobs = counts.map { Units.count($0.0, "\($0.1) job") }.joined(separator: " and ")
-        return "Queue \(queue.name) also has \(jobs), which a task does not move. To include them,"
-            + " run `\(shell: "wiber job retry \(queue.name) --state \(first.1)")`, and start"
+        let jobs = counts.map { Units.count($0.count, "\($0.name) job") }.joined(separator: " and ")
+        let text: String = "Queue \(queue.name) also has \(jobs), which a task does not move."
+        guard queue.jobs.delayed > 0 || queue.stayingDeadCount > 0 else { return text }
+        return text + " To include the \(first.name) ones, run"
+            + " `\(shell: "wiber job retry \(queue.name) --state \(first.name)")`, and start"
             + " another task."
     }
 

@@ -70,7 +70,7 @@ struct MoveWatch {
             let info = try await QueueCall.info(of: queue).send(with: server)
             if let text = MoveText.leftovers(in: info) { Terminal.printError(text) }
         } catch {
-            Terminal.printError("Any delayed or dead jobs stay in queue \(queue).")
+            Terminal.printError("Any blocked, delayed or dead jobs stay in queue \(queue).")
         }
     }
 

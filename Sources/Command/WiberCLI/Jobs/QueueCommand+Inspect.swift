@@ -53,7 +53,7 @@ extension QueueCommand {
             if !sources.isEmpty { own.noWorkerSince = nil }
             let words = [
                 WorkerText.status(of: own), info.moveProblem.isEmpty ? nil : "MOVES BLOCKED",
-                MoveText.role(sources),
+                info.stuckWorkflows == 0 ? nil : "STUCK WORKFLOWS", MoveText.role(sources),
             ]
             let notable = words.compactMap(\.self).filter { $0 != "ok" }
             return notable.isEmpty ? "ok" : notable.joined(separator: ", ")
@@ -92,7 +92,8 @@ extension QueueCommand {
             discussion: """
                 OLDEST is the time of the oldest job that is waiting, running or retrying. SIZE is the \
                 size of the stored jobs, and DISK is the size of one replica on disk. Jobs that are \
-                moving to another queue are counted below the table, and not as DEAD.
+                moving to another queue are counted below the table, and not as DEAD. The column \
+                BLOCKED appears if any job waits for other jobs.
 
                 Examples:
                   wiber queue ls
@@ -181,14 +182,17 @@ extension QueueCommand {
             guard !queues.isEmpty else {
                 return Terminal.say("There are no queues. Create one with `wiber queue add NAME`.")
             }
-            let heading = [
-                "QUEUE", "DELAYED", "WAITING", "RUNNING", "RETRYING", "DEAD", "WORKERS",
-                "SCHEDULES", "SIZE",
-                "DISK", "OLDEST", "STATUS",
-            ]
+            let showsBlocked: Bool = queues.contains { $0.info.jobs.blocked > 0 }
+            let heading: [String] =
+                (showsBlocked ? ["QUEUE", "BLOCKED"] : ["QUEUE"]) + [
+                    "DELAYED", "WAITING", "RUNNING", "RETRYING", "DEAD", "WORKERS", "SCHEDULES",
+                    "SIZE", "DISK", "OLDEST", "STATUS",
+                ]
             let rows = queues.map { queue -> [String] in
                 let info = queue.info
-                let counts = JobText.rows(of: queue.counts).compactMap(\.value)
+                let counts: [String] = JobText.rows(of: queue.counts).compactMap {
+                    $0.value ?? (showsBlocked ? "0" : nil)
+                }
                 let details: [String?] = [
                     Units.count(info.workers), Units.count(info.schedules),
                     queue.bytes.map { Units.bytes($0) },
@@ -198,7 +202,9 @@ extension QueueCommand {
                 return [info.name] + counts + details.map { $0 ?? "-" }
             }
             Table(
-                columns: [.text] + Array(repeating: .number, count: 9) + [.label, .text],
+                columns: [.text] + Array(repeating: .number, count: heading.count - 3) + [
+                    .label, .text,
+                ],
                 rows: [heading] + rows
             ).print()
             for note in queues.flatMap(\.notes) { Terminal.say(Terminal.safe(note)) }
@@ -269,6 +275,7 @@ extension QueueCommand {
                 ("Dead jobs come from", JobText.given(sources)),
                 ("Move task", overview.task.map(MoveText.summary)),
                 ("Key", info.keyToken == 0 ? "none" : "subject:\(info.keyToken)"),
+                ("Stuck workflows", stuckWorkflows(in: info)),
                 ("Schedules", Units.count(info.schedules)),
                 ("Oldest job", info.oldest.map(JobText.exact)),
                 ("Size", overview.bytes.map { Units.bytes($0) }),
@@ -278,6 +285,12 @@ extension QueueCommand {
                 DetailSection.lines("Queue \(queue)", rows),
                 DetailSection.lines("Jobs", JobText.rows(of: overview.counts) + moves),
             ])
+        }
+
+        private func stuckWorkflows(in info: QueueInfo) -> String? {
+            guard info.stuckWorkflows > 0 else { return nil }
+            return "\(Units.count(info.stuckWorkflows)), which"
+                + " `\(shell: "wiber workflow ls \(queue) --state stuck")` lists"
         }
 
         private func printSettings(

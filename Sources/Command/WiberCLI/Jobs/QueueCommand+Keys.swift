@@ -14,7 +14,7 @@ extension QueueCommand {
             commandName: "purge",
             abstract: "Delete the jobs of one key, or of all keys.",
             discussion: """
-                This includes the delayed and the dead jobs. Running jobs may finish, but get no \
+                This includes blocked, delayed and dead jobs. Running jobs may finish, but get no \
                 further attempt. Schedules and results stay. The command is safe to repeat.
 
                 Examples:
@@ -65,8 +65,8 @@ extension QueueCommand {
                 that keeps a key from its next turn. A key without one waits only for its turn, or \
                 for a worker. A second table has the keys that are paused or have their own limits.
 
-                A key that has only delayed or dead jobs is not listed. `wiber queue key info` counts \
-                the jobs of any key.
+                A key that has only blocked, delayed or dead jobs is not listed. \
+                `wiber queue key info` counts the jobs of any key.
 
                 Examples:
                   wiber queue keys mail

@@ -14,8 +14,8 @@ extension QueueCommand {
             abstract: "Send the jobs of a dead-letter queue back, or to another queue.",
             discussion: """
                 This starts a move task, which continues without the command and through a failover. \
-                The task moves the jobs that the queue has now, apart from the delayed and the dead \
-                ones. Each job keeps its ID, and gets all its attempts again.
+                The task moves the jobs that the queue has now, apart from blocked, delayed and dead \
+                ones, and those of workflows. Each job keeps its ID, and gets all its attempts again.
 
                 A queue has one task at a time. With --wait, the command has the exit statuses of \
                 `wiber queue task wait`.

@@ -149,7 +149,7 @@ struct QueueCommand: ParsableCommand {
             commandName: "rm",
             abstract: "Delete a job queue with all its jobs and schedules.",
             discussion: """
-                This also deletes the delayed and the dead jobs, and cannot be undone. If it is the \
+                This also deletes blocked, delayed and dead jobs, and cannot be undone. If it is the \
                 dead-letter queue of other queues, those keep their dead jobs until it exists again.
 
                 Examples:

@@ -51,7 +51,7 @@ extension TopicCommand {
             let ids = " Their IDs still count as duplicates until the deduplication window ends."
             guard report.queue != nil else { return report.partOf == nil ? "" : ids }
             return ids
-                + " A unique ID is free again. Delayed and dead jobs remain: use `\(shell: "wiber queue purge \(topic)")`."
+                + " A unique ID is free again. Blocked, delayed and dead jobs remain: use `\(shell: "wiber queue purge \(topic)")`."
         }
 
         /// A phrase that describes the messages to delete.

@@ -26,6 +26,23 @@ extension QueueCall<WorkflowStatus> {
     }
 }
 
+extension QueueCall<JobStatus> {
+    /// Skips one job, which the server refuses unless it is a part of the workflow.
+    package static func skip(
+        job id: String,
+        of workflow: String,
+        key: String?,
+        in queue: String
+    ) throws -> Self {
+        var request: JobRequest = JobRequest()
+        request.id = id
+        request.workflow = workflow
+        request.skips = true
+        let payload: [UInt8] = JobRequest.table.encode(request)
+        return try Self(.jobCancel, queue, key, payload: payload, JobStatus.table)
+    }
+}
+
 extension QueueCall<JobPage> {
     /// Asks for a page of the finished jobs of the workflow that `request` names.
     package static func results(

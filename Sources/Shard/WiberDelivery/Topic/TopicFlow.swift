@@ -36,8 +36,7 @@ struct TopicFlow {
         let groups = context.lower.replicas.groups
         let hasRemnants = header.removalCount > 0 && groups[slot].configuration.stream.queue != nil
         let remnants = hasRemnants ? chunk.remnantCount : 0
-        var forms: UInt64 = 0
-        if header.kind == .messages { chunk.forEachForm { _, _, _, _ in forms += 1 } }
+        let forms: UInt64 = Self.keptFormCount(in: chunk, hasRemnants: remnants > 0)
         let count = UInt64(header.count) - remnants - forms
         deletions.skippedCount &+= remnants + forms
         let goneCount = liveCount &+ count &+ forms &- header.liveMessages
@@ -59,6 +58,20 @@ struct TopicFlow {
         (firstSequence, nextSequence) = (header.firstSequence, header.nextSequence)
         liveCount = header.liveMessages
         return goneCount
+    }
+
+    /// Counts the forms of jobs, without those that a later message of the same chunk replaces.
+    private static func keptFormCount(in chunk: Chunk, hasRemnants: Bool) -> UInt64 {
+        guard chunk.header.kind == .messages, chunk.header.hasForms else { return 0 }
+        let base: Sequence = chunk.header.baseSequence
+        let removed: [Removal] =
+            hasRemnants ? chunk.removals.filter { $0.end > base }.sorted { $0.end < $1.end } : []
+        var count: UInt64 = 0
+        chunk.forEachForm { sequence, _, _, _ in
+            let index: Int = removed.partitionPoint { $0.end <= sequence }
+            if index == removed.count || removed[index].first > sequence { count += 1 }
+        }
+        return count
     }
 
     /// Returns the sequence after the messages that expire in a chunk, or `nil` if none does.

@@ -45,6 +45,22 @@ struct ReplacedJobTests {
         #expect(shop.ask(QueueInfo.table, "QUEUE.INFO.mail")?.jobs == JobCounts())
     }
 
+    @Test(arguments: [JobState.waiting, .delayed, .blocked])
+    func `the last of many changes in one chunk wins`(state: JobState) {
+        let shop = Shop()
+        shop.publish("old", Self.id)
+        let running: Shop.Delivery? = state == .blocked ? shop.pull() : nil
+        let delay: String = state == .delayed ? "Wiber-Delay: 5s\r\n" : ""
+        let block: String = "NATS/1.0\r\nWiber-Replace-Id: sync\r\n\(delay)\r\n"
+        let sizes: String = "\(block.utf8.count) \(block.utf8.count + 2)"
+        let burst: [String] = (10..<30).map { "HPUB mail.a.x _INBOX.x \(sizes)\r\n\(block)\($0)" }
+        #expect(!shop.harness.say(shop.client, burst.joined(separator: "\r\n")).contains("error"))
+        #expect(shop.job("sync")?.state == state)
+        if let running { shop.answer(running) }
+        shop.harness.run(for: .seconds(5))
+        #expect(shop.work() == ["29"])
+    }
+
     @Test func `a repeated publish does not bring an older change back`() {
         let shop = Shop()
         shop.publish("first", Self.id + ["Nats-Msg-Id: 1"])

@@ -14,7 +14,7 @@ package struct JobKeeper {
     package let taskRunner: MoveTaskRunner
     package let dependencies: JobDependencies
     package let workflows: WorkflowRunner
-    private let workflowExpiry: WorkflowExpiry
+    package let workflowExpiry: WorkflowExpiry
     private let recordExpiry: RecordExpiry
     let forwarder: DeadJobForwarder
     let repair: JobRepair

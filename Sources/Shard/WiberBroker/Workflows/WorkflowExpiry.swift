@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberConsumer
 import WiberReplica
 import WiberShardContext
@@ -8,7 +8,7 @@ import WiberTopic
 /// (docs/design/workflows.md#records).
 ///
 /// A new leader finds the rest of a workflow to be just as old, and so finishes its deletion.
-final class WorkflowExpiry: TopicComponent {
+package final class WorkflowExpiry: TopicComponent {
     /// The number of records that one entry deletes.
     private static let batchMax: Int = 4_096
 
@@ -35,11 +35,23 @@ final class WorkflowExpiry: TopicComponent {
         self.retention = retention
     }
 
-    func sweep(_ slot: GroupSlot) {
+    package func sweep(_ slot: GroupSlot) {
         guard groups[slot].isLeader, dependencies.isInUse(slot),
             let queue = dependencies.loaded(slot)
         else { return }
         guard mayDelete(slot) else { return groups.requestSweep(of: slot) }
+        hideExpired(in: queue, slot)
+    }
+
+    /// Frees the names and IDs of the workflows that a purge has ended, or returns `false` to wait.
+    package func freeNames(_ slot: GroupSlot) -> Bool {
+        guard dependencies.isInUse(slot) else { return true }
+        guard let queue = dependencies.loaded(slot) else { return false }
+        hideExpired(in: queue, slot)
+        return true
+    }
+
+    private func hideExpired(in queue: JobDependencies.Queue, _ slot: GroupSlot) {
         let start: Timestamp = outcomes.windowStart(slot)
         let freed: Timestamp = FreedIDsMark.time(in: consumerLog.appendedPositions(slot))
         while let workflow = queue.table.oldestEnded() {
@@ -90,5 +102,5 @@ final class WorkflowExpiry: TopicComponent {
             && groups.withSettings(slot) { $0.keepFrom == nil }
     }
 
-    func reset(_ slot: GroupSlot) {}
+    package func reset(_ slot: GroupSlot) {}
 }

@@ -151,8 +151,11 @@ final class JobPurge {
     }
 
     private func freeIDs() {
-        guard !options.freesIDs || task.broker.jobs.store.freeIDs(through: lastTime, task.slot)
-        else { return task.later(freeIDs) }
+        if options.freesIDs {
+            guard task.broker.jobs.store.freeIDs(through: lastTime, task.slot),
+                task.broker.jobs.workflowExpiry.freeNames(task.slot)
+            else { return task.later(freeIDs) }
+        }
         listSchedules(after: "")
     }
 

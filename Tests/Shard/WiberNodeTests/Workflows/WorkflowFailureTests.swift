@@ -81,6 +81,17 @@ struct WorkflowFailureTests {
         #expect(shop.messageCount == 0)
     }
 
+    @Test func `a workflow can be added again as soon as a purge has freed its IDs`() {
+        let shop = Shop()
+        shop.add(Shop.order)
+        let count: Int = shop.client.messages.count
+        let purge: String = "PUB $JS.API.QUEUE.PURGE.mail _INBOX.x 12\r\n{\"ids\":true}\r\n"
+        shop.harness.send(shop.client, Array(purge.utf8))
+        #expect(shop.harness.run { shop.client.messages.count > count })
+        shop.add(Shop.order)
+        #expect(shop.work() == Shop.order.map(\.id))
+    }
+
     @Test func `a dead job stays out of the dead-letter queue`() {
         let harness = NodeHarness(nodes: 1)
         #expect(harness.becomesReady(0))

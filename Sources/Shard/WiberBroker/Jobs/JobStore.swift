@@ -213,6 +213,7 @@ package final class JobStore {
             let records = topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time) }
             if !records.isEmpty { dependencies.didStore(records, slot) }
         }
+        dependencies.didEnd(jobs, slot)
         retention.logRemovals(slot)
         return true
     }

@@ -12,11 +12,17 @@ import WiberTopic
 /// A new leader reads the messages that the column of forms names. It follows its own writes at
 /// once, so a job's successors can move in the turn in which the job ends.
 package final class JobDependencies: TopicComponent {
+    typealias Successors = RingBuffer<(job: Sequence, predecessor: Sequence)>
+
     /// The state of one queue in one term.
     final class Queue {
         let table: WorkflowTable
         /// The blocked jobs that replace running ones, of which some may be gone.
-        var successors: RingBuffer<(job: Sequence, predecessor: Sequence)> = RingBuffer()
+        var successors: Successors = RingBuffer()
+        /// The newest of those for each running job.
+        var successorOf: [Sequence: Sequence] = [:]
+        /// Those whose predecessors have ended, and that need not wait for their turn in the list.
+        var released: Successors = RingBuffer()
         /// The records that wait for space on a full disk.
         var unwritten: RingBuffer<JobRecord> = RingBuffer()
         /// The jobs that an age limit has ended.
@@ -150,6 +156,17 @@ package final class JobDependencies: TopicComponent {
         }
     }
 
+    /// Releases the successors of jobs that have just ended.
+    func didEnd(_ jobs: ArraySlice<EndedJob>, _ slot: GroupSlot) {
+        guard !queues.isEmpty, let queue = queues[slot], !queue.successorOf.isEmpty else { return }
+        for job in jobs {
+            guard let successor = queue.successorOf.removeValue(forKey: job.sequence) else {
+                continue
+            }
+            queue.released.append((successor, job.sequence))
+        }
+    }
+
     private func add(
         _ message: Message,
         form: JobForm?,
@@ -175,7 +192,9 @@ package final class JobDependencies: TopicComponent {
         if let entry {
             queue.table.add(entry, at: sequence, length: message.length)
         } else if form == .blocked {
-            queue.successors.append((sequence, body.jobPredecessor ?? .zero))
+            let predecessor: Sequence = body.jobPredecessor ?? .zero
+            queue.successors.append((sequence, predecessor))
+            queue.successorOf[predecessor] = sequence
         }
     }
 

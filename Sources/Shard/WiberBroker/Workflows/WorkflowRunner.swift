@@ -56,7 +56,8 @@ package final class WorkflowRunner: TopicComponent {
             _ = cancel(Array(queue.discarded.sorted().prefix(Self.roundMax)), slot)
             queue.discarded = queue.discarded.filter { isLive($0, slot) }
         }
-        if !queue.successors.isEmpty { advanceSuccessors(of: queue, slot) }
+        if !queue.released.isEmpty { advance(\.released, of: queue, slot) }
+        if !queue.successors.isEmpty { advance(\.successors, of: queue, slot) }
         while queue.table.changedCount > 0, advanceWorkflows(in: queue.table, slot) {
             guard !shard.work.isExhausted else { return groups.markDirty(slot) }
         }
@@ -133,15 +134,23 @@ package final class WorkflowRunner: TopicComponent {
     // MARK: Successors
 
     /// Lets the successors take over from the jobs that no worker has any more.
-    private func advanceSuccessors(of queue: JobDependencies.Queue, _ slot: GroupSlot) {
+    private func advance(
+        _ list: ReferenceWritableKeyPath<JobDependencies.Queue, JobDependencies.Successors>,
+        of queue: JobDependencies.Queue,
+        _ slot: GroupSlot
+    ) {
         var waitingCount: Int = 0
-        for _ in 0..<queue.successors.count {
-            guard waitingCount < Self.turnMax, let (job, predecessor) = queue.successors.popFirst()
+        for _ in 0..<queue[keyPath: list].count {
+            guard waitingCount < Self.turnMax,
+                let (job, predecessor) = queue[keyPath: list].popFirst()
             else { return }
             shard.work.charge(steps: 2)
-            guard isLive(job, slot), !takeOver(job, from: predecessor, slot) else { continue }
-            queue.successors.append((job, predecessor))
-            waitingCount += 1
+            if isLive(job, slot), !takeOver(job, from: predecessor, slot) {
+                queue[keyPath: list].append((job, predecessor))
+                waitingCount += 1
+            } else if queue.successorOf[predecessor] == job {
+                queue.successorOf[predecessor] = nil
+            }
         }
     }
 

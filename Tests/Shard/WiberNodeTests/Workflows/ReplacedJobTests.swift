@@ -61,6 +61,26 @@ struct ReplacedJobTests {
         #expect(shop.work() == ["29"])
     }
 
+    @Test func `a successor starts at once, however many others wait`() throws {
+        let shop = Shop(["ack_wait": "10m"])
+        func addAll(_ version: String) {
+            for key in 0..<30 {
+                let jobs = (0..<100).map { Shop.Job("\(version)\($0)", "Wiber-Replace-Id: r\($0)") }
+                shop.add(jobs, key: "k\(key)")
+            }
+        }
+        addAll("old")
+        let worker = Worker(shop.harness, on: 0)
+        worker.send(worker.request("$JS.API.CONSUMER.MSG.NEXT.mail.workers", "3000"))
+        try #require(worker.waitForMessages(3_000))
+        addAll("new")
+        for count in 1...4 {
+            worker.send("PUB \(worker.ackSubjects[700 * count]) 4\r\n+ACK\r\n")
+            shop.harness.run(for: .milliseconds(50))
+            #expect(shop.ask(QueueInfo.table, "QUEUE.INFO.mail")?.jobs.waiting == UInt64(count))
+        }
+    }
+
     @Test func `a repeated publish does not bring an older change back`() {
         let shop = Shop()
         shop.publish("first", Self.id + ["Nats-Msg-Id: 1"])

@@ -187,6 +187,8 @@ public struct JobRecord: Equatable, Sendable {
             )
             place.birth = try reader.identifier()
             place.size = try reader.integer()
+            // The leader adds to the size, which an import could choose.
+            guard place.size < 1 << 62 else { throw .invalid(field: "size", value: place.size) }
             purpose = .workflow(place)
             weight = try reader.integer()
             givenID = try reader.shortBlob()

@@ -34,6 +34,14 @@ struct JobRecordTests {
         }
     }
 
+    @Test func `a record with a size that no workflow reaches is invalid`() throws {
+        var record = Self.record(.outcome)
+        var place = try #require(record.place)
+        place.size = .max
+        record.purpose = .workflow(place)
+        #expect(record.withBody { JobRecord($0) } == nil)
+    }
+
     @Test func `the record of a workflow's job has its origin and its result`() {
         var record = Self.record(.outcome)
         record.origin = Sequence(7)

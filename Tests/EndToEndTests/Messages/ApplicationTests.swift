@@ -42,6 +42,17 @@ extension EndToEnd {
         }
     }
 
+    @Suite("The example application with workflows")
+    struct ShopExampleTests {
+        @Test func `every order finishes although the relay, a worker and the leader die`() throws {
+            try runApplicationCheck("wibertests.apps.shop", "failures")
+        }
+
+        @Test func `the guide to workflows works as printed`() throws {
+            try runApplicationCheck("wibertests.apps.shop", "guide")
+        }
+    }
+
     @Suite("A worker for programs and web applications")
     struct WorkCommandTests {
         @Test(arguments: ["programs", "stops", "web", "access", "handler"])

@@ -36,6 +36,7 @@ OTHERS = """other benchmarks, each with its own --help:
   ./dev bench neighbors     one account while another floods the cluster
   ./dev bench sqs           jobs through the SQS API, beside the application port's own requests
   ./dev bench threads       the effect of I/O threads
+  ./dev bench workflows     large, small and long workflows, and a queue's history, beside plain jobs
 
 ./dev bench all runs this comparison, sizing, and the Swift suites that measure."""
 

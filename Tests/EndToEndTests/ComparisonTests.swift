@@ -58,6 +58,7 @@ extension EndToEnd {
             ("overview --nodes 1 --products wiber redis --loads jobs put get", "Redis, syncing"),
             ("fairness --nodes 1 --rounds 1", "all flood"),
             ("jobs --rounds 1", "until a new job runs"),
+            ("workflows --rounds 1", "A chain of 10 steps"),
             ("threads --rounds 1", "Longest turn"),
             ("applications --rounds 1", "Event streams"),
             ("sqs --rounds 1 --nodes 1", "Batches of 10"),

@@ -8,7 +8,7 @@
 struct options {
     const char *subject, *stream, *consumer, *user, *password;
     long port, tls, topics, keys, size, ids, connections, window, messages, workers, span, lenient, flow;
-    long run, shuffle, backlog, entities, first, expects, fail, pull, amqp, redis, get;
+    long run, shuffle, backlog, entities, first, expects, fail, pull, amqp, redis, get, workflow, step;
     double seconds, rate, warm_up;
 };
 

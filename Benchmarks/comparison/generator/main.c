@@ -14,6 +14,8 @@
 //     run                Give this many consecutive messages the same key.
 //     shuffle=1          Choose each key at random, instead of giving all keys their turn.
 //     ids=1              Add a Nats-Msg-Id and a trace header. Every run has the same IDs.
+//     workflow           Make this many consecutive jobs one workflow. It needs ids=1 and one connection.
+//     step               Give this many consecutive jobs of a workflow the same step, by default 1.
 //     rate               Send this many messages per second on a fixed schedule. Latency then counts
 //                        from the time at which a message was due, so a stall also counts against
 //                        the messages that it holds back. This corrects for coordinated omission.
@@ -54,7 +56,7 @@ enum { REPLY_TIMEOUT = 5 };
 
 struct options options = {
     .password = "", .topics = 1, .run = 1, .size = 128, .connections = 1, .window = 1,
-    .messages = 1000000000, .seconds = 1, .consumer = "worker", .pull = 100,
+    .messages = 1000000000, .seconds = 1, .consumer = "worker", .pull = 100, .step = 1,
 };
 struct progress progress;
 
@@ -80,7 +82,7 @@ static void parse_option(char *value) {
     OPTION(workers, atol) OPTION(span, atol) OPTION(lenient, atol) OPTION(flow, atol)
     OPTION(run, atol) OPTION(shuffle, atol) OPTION(backlog, atol) OPTION(consumer, strdup) OPTION(fail, atol)
     OPTION(entities, atol) OPTION(first, atol) OPTION(expects, atol) OPTION(pull, atol) OPTION(amqp, atol)
-    OPTION(redis, atol) OPTION(get, atol)
+    OPTION(redis, atol) OPTION(get, atol) OPTION(workflow, atol) OPTION(step, atol)
     OPTION(seconds, atof) OPTION(rate, atof) OPTION(warm_up, atof)
     errx(2, "there is no option '%s'", name);
 }
@@ -92,6 +94,8 @@ static void check_options(void) {
         errx(2, "redis=1 needs one topic, a window of 1, and workers or keys");
     if (options.get && (!options.keys || options.ids || options.workers || options.lenient))
         errx(2, "get=1 needs keys, and no ids, workers or lenient");
+    if (options.workflow && (!options.ids || options.connections > 1 || options.step < 1))
+        errx(2, "workflow= needs ids=1, one connection and a step of at least 1");
     bool is_nats = !options.amqp && !options.redis;
     if (options.workers && is_nats && (!options.stream || options.topics > 1 || options.size < NUMBER_DIGITS))
         errx(2, "workers need stream=, one topic and a size of at least %d", NUMBER_DIGITS);

@@ -10,7 +10,7 @@ enum { BUFFER_SIZE = 256 << 10, TOPIC_DIGITS = 3 };
 
 // The offsets of the digits that differ between two publishes. An absent field has the offset 0.
 struct fields {
-    long topic, key, reply, id, trace, payload;
+    long topic, key, reply, id, trace, workflow, step, payload;
     int key_digits;
 };
 
@@ -35,6 +35,10 @@ static void fill_in(char *publish, const struct fields *at, long number) {
     put_digits(publish + at->reply, NUMBER_DIGITS, number);
     if (at->id) memcpy(publish + at->id, publish + at->reply, NUMBER_DIGITS);
     if (at->trace) memcpy(publish + at->trace, publish + at->reply, NUMBER_DIGITS);
+    if (at->workflow) {
+        put_digits(publish + at->workflow, NUMBER_DIGITS, number / options.workflow);
+        put_digits(publish + at->step, NUMBER_DIGITS, number % options.workflow / options.step + 1);
+    }
     if (at->payload) memcpy(publish + at->payload, publish + at->reply, NUMBER_DIGITS);
 }
 
@@ -97,8 +101,10 @@ static int write_head(char *head, struct fields *at, int id) {
     // The ID has the 36 characters of a UUID, and the trace header has the format of the W3C.
     const char *first = "NATS/1.0\r\nNats-Msg-Id: 5f0c9a7e-31d4-4b6e-9c28-d70000000000";
     const char *second = "\r\ntraceparent: 00-8d3f62c1b7a94e05a1c6f49027be53d8-6e41b90000000000";
+    const char *workflow = options.workflow ? "\r\nWiber-Workflow: 0000000000" : "";
+    const char *step = options.workflow ? "\r\nWiber-Step: 0000000000" : "";
     const char *last = "-01\r\n\r\n";
-    long headers = strlen(first) + strlen(second) + strlen(last);
+    long headers = strlen(first) + strlen(workflow) + strlen(step) + strlen(second) + strlen(last);
 
     int used = at->topic = sprintf(head, "%s %.100s.", options.ids ? "HPUB" : "PUB", options.subject);
     used += sprintf(head + used, "%0*d", TOPIC_DIGITS, 0);
@@ -112,6 +118,12 @@ static int write_head(char *head, struct fields *at, int id) {
     if (options.ids) {
         used += sprintf(head + used, "%ld %ld\r\n%s", headers, headers + options.size, first);
         at->id = used - NUMBER_DIGITS;
+        if (options.workflow) {
+            used += sprintf(head + used, "%s", workflow);
+            at->workflow = used - NUMBER_DIGITS;
+            used += sprintf(head + used, "%s", step);
+            at->step = used - NUMBER_DIGITS;
+        }
         used += sprintf(head + used, "%s", second);
         at->trace = used - NUMBER_DIGITS;
         used += sprintf(head + used, "%s", last);

@@ -161,3 +161,84 @@ class Moves(Queues):
         await (await self.take(client)).term()
         expect((await pull(client, self.dead, "workers", 1))[0].data, b"bad")
         await await_count(client, self.name, 0)
+
+
+class Workflows(Queues):
+    """Workflows, with their blocked jobs and results"""
+
+    name = "q_workflows"
+
+    async def add_step(self, client, step, job):
+        headers = {"Nats_Msg_Id": job, "Wiber_Workflow": "order", "Wiber_Step": str(step)}
+        return await publish(client, f"{self.name}.acme.send", job, **headers)
+
+    async def workflow(self, client, verb, **fields):
+        return await api(client, f"JOB.{verb}.{self.name}.acme", {"workflow": "order", **fields})
+
+    async def fill(self, client):
+        for step, job in enumerate(["charge", "mail", "close"], 1):
+            await self.add_step(client, step, job)
+        await client.request((await self.take(client)).reply, b'+ACK {"result":{"paid":7}}', timeout=20)
+        await (await self.take(client)).term()
+        await self.await_state(client, "mail", "dead")
+
+    async def use(self, client):
+        status = await self.workflow(client, "INFO")
+        counts = {state: count for state, count in status["jobs"].items() if count}
+        expect((status["state"], counts), ("stuck", {"done": 1, "dead": 1, "blocked": 1}))
+        [charge] = (await self.workflow(client, "INFO", results=True))["jobs"]
+        expect((charge["id"], charge["result"]), ("charge", {"paid": 7}))
+        expect((await self.add_step(client, 1, "charge")).duplicate, True)
+        await self.workflow(client, "RETRY")
+        for job in b"mail", b"close":
+            message = await self.take(client)
+            expect(message.data, job)
+            await message.ack_sync(timeout=20)
+        expect((await self.workflow(client, "INFO", wait=10 * 10**9))["state"], "done")
+
+
+class Successors(Queues):
+    """Jobs that wait to replace a running job"""
+
+    name = "q_successors"
+
+    async def replace(self, client, payload):
+        return await publish(client, f"{self.name}.acme.send", payload, Wiber_Replace_Id="sync")
+
+    async def fill(self, client):
+        await self.replace(client, "running")
+        self.receipt = (await self.take(client)).reply
+        await self.replace(client, "successor")
+
+    async def use(self, client):
+        jobs = (await api(client, f"QUEUE.INFO.{self.name}"))["jobs"]
+        expect((jobs["running"], jobs["blocked"], jobs["waiting"]), (1, 1, 0))
+        await self.replace(client, "newest")
+        await client.request(self.receipt, b"+ACK", timeout=20)
+        expect((await self.take(client)).data, b"newest")
+
+
+class History(Queues):
+    """The history of finished jobs"""
+
+    name = "q_history"
+
+    async def declare(self, client):
+        options = ["--key", "subject:2", "--ack-wait", "1h", "--history", "2"]
+        await client.site.run("queue", "add", self.name, *options, user=client.login[0])
+
+    async def finish(self, client, job, listed):
+        async def is_listed():
+            jobs = (await api(client, f"JOB.LIST.{self.name}", {"state": "done"}))["jobs"]
+            return [status["id"] for status in jobs] == listed
+
+        await self.add(client, job)
+        await (await self.take(client)).ack_sync(timeout=20)
+        await until(f"the history {listed}", is_listed)
+
+    async def fill(self, client):
+        await self.finish(client, "first", ["first"])
+        await self.finish(client, "second", ["second", "first"])
+
+    async def use(self, client):
+        await self.finish(client, "third", ["third", "second"])

@@ -12,7 +12,7 @@ import tarfile
 from wibertests.rig.checks import expect
 from wibertests.upgrades.comparison import differences
 from wibertests.upgrades.fixtures import Client, FixtureCluster, run
-from wibertests.upgrades.more import exchanges, queues, standbys, users
+from wibertests.upgrades.more import exchanges, queues, standbys, users, workflows
 
 
 def compare(cluster, state):
@@ -21,11 +21,15 @@ def compare(cluster, state):
         "users": users.describe(cluster),
         "standbys": standbys.describe(cluster),
     }
+    if "workflows" in state:
+        found["workflows"] = workflows.describe(Client(cluster.first))
     expect(differences(found, {part: state[part] for part in found}), [])
 
 
 def use(cluster, state, is_restored):
     queues.use(cluster, Client(cluster.first), **state["sqs"])
+    if "workflows" in state:
+        workflows.use(Client(cluster.first), state["receipt"])
     users.use(cluster)
     standbys.use(cluster)
     exchanges.use(cluster, Client(cluster.first), is_restored, **state["packets"])

@@ -5,7 +5,7 @@ import signal
 
 from wibertests.sqs.support import write_root_key
 from wibertests.upgrades.fixtures import Client, FixtureCluster
-from wibertests.upgrades.more import exchanges, queues, standbys, users
+from wibertests.upgrades.more import exchanges, queues, standbys, users, workflows
 
 CONFIGURATION = """\
 cluster: fixture
@@ -41,11 +41,13 @@ def generate_more():
         client = Client(cluster.first)
         users.add(cluster, client)
         state = {"sqs": queues.add(cluster, client)}
+        state["receipt"] = workflows.add(cluster, client)
         standbys.add(cluster)
         _connections, state["packets"] = exchanges.add(cluster, client)
         cluster.settle()
         cluster.wiber("backup", "--all-accounts", "--to", "backup")
         state["queues"] = queues.describe(cluster, client, state["sqs"]["key"], queues.past())
+        state["workflows"] = workflows.describe(client)
         state["users"] = users.describe(cluster)
         state["standbys"] = standbys.describe(cluster)
         state["roles"] = standbys.describe_roles(cluster)

@@ -13,6 +13,7 @@ extension PublishAdmission {
         let conditions: PublishConditions
         let key: PublishRun.Key
         let mayBeReplaced: Bool
+        let replacesReadyJob: Bool
     }
 
     func admit(
@@ -165,6 +166,7 @@ extension PublishAdmission {
             let admission = add(publish: message.body, conditions, facts.key, &context)
             guard case .accepted(let sequence, let time) = admission else { continue }
             last = sequence
+            if facts.replacesReadyJob { context.hasReplacedReadyJob = true }
             if facts.mayBeReplaced {
                 rewriter.recent.remember(message.body, sequence, at: time, context.slot)
             }
@@ -202,7 +204,8 @@ extension PublishAdmission {
                         place: start..<bytes.count,
                         conditions: conditions,
                         key: key,
-                        mayBeReplaced: rewrite.mayBeReplaced
+                        mayBeReplaced: rewrite.mayBeReplaced,
+                        replacesReadyJob: rewrite.replacesReadyJob
                     )
                 )
                 guard context.rules.dedup.jobs == nil else { return }  // Jobs have no conditions.

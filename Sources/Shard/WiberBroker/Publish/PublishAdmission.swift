@@ -61,6 +61,8 @@ final class PublishAdmission: TopicComponent {
         var newest: Timestamp?
         /// The added messages that no consumer of an interest topic wants.
         var unwantedCount = 0
+        /// Whether a publish has replaced a job that the queue's consumer could still reserve.
+        var hasReplacedReadyJob: Bool = false
     }
 
     init(
@@ -156,6 +158,8 @@ final class PublishAdmission: TopicComponent {
         if !keys.isEmpty || run.usesFeatures { ids[slot]?.forgetAnswers() }
         topics[slot].releaseSubjects(of: .run, count: run.count)
         finish(context)
+        // A reservation of the replaced job then follows its removal in the log, so it is never sent.
+        if context.hasReplacedReadyJob { commits.finishChunk(slot) }
         groups.markDirty(slot)
         return true
     }
@@ -365,6 +369,7 @@ final class PublishAdmission: TopicComponent {
         if let old = rewrite?.superseded, old > .zero { rewriter.recent.forget(old, context.slot) }
         if rewrite?.mayBeReplaced == true {
             rewriter.recent.remember(body, sequence, at: time, context.slot)
+            if rewrite?.replacesReadyJob == true { context.hasReplacedReadyJob = true }
         }
         outcomes.recordStored(sequence, wantsStamp: wantsStamp, value: rewrite?.value ?? "")
     }

@@ -14,6 +14,8 @@ struct Rewrite {
     var internalID: [UInt8]?
     /// Whether the next publish may replace the job before it is committed.
     var mayBeReplaced: Bool = false
+    /// Whether the job that is ``replaced`` is waiting or retrying.
+    var replacesReadyJob: Bool = false
     /// The first timestamp of the workflow's job that the publish repeats.
     var originalTime: Timestamp?
     /// The new value of a counter, or ``JobTally/replacedValue``; empty for any other message.

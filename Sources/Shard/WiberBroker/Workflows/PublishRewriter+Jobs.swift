@@ -125,6 +125,7 @@ extension PublishRewriter {
                 rewrite = try follow(old.jobPredecessor ?? .zero, with: publish, rules, now: now)
             }
             rewrite.replaced = PublishConditions.Replaced(sequence, length: found.body.length)
+            rewrite.replacesReadyJob = old.jobForm == nil
             rewrite.superseded = sequence
             rewrite.value = JobTally.replacedValue
             rewrite.internalID = MessageBody.withMoveID(

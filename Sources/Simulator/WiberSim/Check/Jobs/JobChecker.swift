@@ -58,20 +58,13 @@ final class JobChecker {
 
     /// Checks an entry of the queue, when the first node applies it.
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
-        let record = world.history.topic(queue.name)
-        // This checker finds the causes of deletions, also of those at the head.
-        record.released = []
-        record.rolledUpAll = .max
-        let problem = world.history.counted(queue.name, chunk, limit: nil)
-        world.checker.require(problem == nil, "statistics", problem ?? "")
+        let record = world.count(chunk, ofQueue: queue.name)
         chunk.forEachMessage { message in
             writtenAt = min(world.now, MachineClock.trueTime(of: message.time))
-            record.texts[message.sequence.rawValue] = Array(message.body.payload)
             if let info = ScheduleRecord(message.body)?.schedule {
                 schedule.logged(info, in: queue, world)
             }
-            let isJob = ![.schedule, .result, .tasks].contains(message.body.jobForm)
-            if !message.body.isRemnant, isJob { add(message, world) }
+            if !message.body.isRemnant, message.body.jobForm?.isJob != false { add(message, world) }
             return true
         }
         for message in messages where record.live[message.sequence] == nil {
@@ -114,17 +107,7 @@ final class JobChecker {
     }
 
     /// Compares the forms that each replica has derived with the log, if it has applied all entries.
-    func checkReplicas(_ world: World) {
-        for machine in world.machines {
-            guard let inspector = machine.core?.inspector,
-                inspector.view(of: queue.name)?.applied == last.index,
-                let derived = inspector.forms(of: queue.name),
-                let text = forms.difference(from: derived)
-            else { continue }
-            let place = "\(machine.name) at entry \(last.index) of \(queue.name)"
-            world.checker.require(false, QueueForms.check, "\(place) \(text)")
-        }
-    }
+    func checkReplicas(_ world: World) { forms.checkReplicas(of: queue.name, world) }
 
     private func add(_ message: Message, _ world: World) {
         let (body, sequence) = (message.body, message.sequence.rawValue)

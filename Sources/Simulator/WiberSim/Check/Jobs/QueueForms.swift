@@ -1,4 +1,5 @@
 import WiberBase
+import WiberNode
 import WiberTopic
 
 /// The messages in the committed log of a job queue, by the job or the schedule that each stands for
@@ -6,11 +7,12 @@ import WiberTopic
 struct QueueForms {
     static let check = "one form"
 
-    private var messages: [Sequence: (name: String, form: JobForm?)] = [:]
+    private var messages: [Sequence: (name: String, form: JobForm?, hasWorkflow: Bool)] = [:]
     /// The sequences of each job and schedule, in order.
     private var sequences: [String: [Sequence]] = [:]
     private var repeatedNames: Set<String> = []
     private var first = Sequence.zero
+    private var lastEntry: LogIndex = .zero
 
     /// Describes a job or a schedule that has several messages, if there is one.
     var repeated: String? {
@@ -20,11 +22,13 @@ struct QueueForms {
     func form(of sequence: Sequence) -> JobForm? { messages[sequence]?.form }
 
     mutating func apply(_ chunk: Chunk) {
+        lastEntry = chunk.header.index
         chunk.forEachMessage { message in
             guard !message.body.isRemnant else { return true }
-            let isResult = message.body.jobForm == .result
-            let name = isResult ? "result \(message.sequence)" : Self.name(of: message.body)
-            messages[message.sequence] = (name, message.body.jobForm)
+            let form: JobForm? = message.body.jobForm
+            let isEnd: Bool = form == .result || form?.isRecord == true
+            let name: String = isEnd ? "end \(message.sequence)" : Self.name(of: message.body)
+            messages[message.sequence] = (name, form, WorkflowPlace.isStated(in: message.body))
             sequences[name, default: []].append(message.sequence)
             if sequences[name]?.count != 1 { repeatedNames.insert(name) }
             return true
@@ -42,21 +46,55 @@ struct QueueForms {
         }
     }
 
+    /// Compares the forms that each replica has derived with the log, if it has applied all entries.
+    func checkReplicas(of queue: String, _ world: World) {
+        for machine in world.machines {
+            guard let inspector = machine.core?.inspector,
+                inspector.view(of: queue)?.applied == lastEntry,
+                let derived = inspector.forms(of: queue), let text = difference(from: derived)
+            else { continue }
+            let place: String = "\(machine.name) at entry \(lastEntry) of \(queue)"
+            world.checker.require(false, Self.check, "\(place) \(text)")
+        }
+    }
+
     /// Describes the first form in which a replica's sets differ from the log, if there is one.
     func difference(from derived: StoredForms) -> String? {
-        let sets = [
-            (JobForm.delayed, [derived.delayed]), (.dead, [derived.dead, derived.departing]),
-            (.schedule, [derived.schedules]), (.result, [derived.results]),
-            (.tasks, [derived.tasks]),
-        ]
-        for (form, parts) in sets {
-            let expected = messages.filter { $0.value.form == form }.keys.sorted()
-            let found = parts.flatMap { $0.first(.max, in: .zero..<Sequence(.max)) }.sorted()
-            let count = parts.reduce(0) { $0 + $1.count }
-            guard found != expected || count != UInt64(expected.count) else { continue }
-            return "counts \(count) forms of the kind \(form) at \(found), and not \(expected)"
+        var byForm: [JobForm: [Sequence]] = [:]
+        var ofWorkflows: [Sequence] = []
+        for (sequence, message) in messages {
+            if let form = message.form { byForm[form, default: []].append(sequence) }
+            if message.hasWorkflow { ofWorkflows.append(sequence) }
         }
-        return nil
+        for form in JobForm.allCases {
+            guard let text = Self.difference(Self.sets(of: form, in: derived), byForm[form] ?? [])
+            else { continue }
+            return "has forms of the kind \(form) \(text)"
+        }
+        return Self.difference([derived.workflowJobs], ofWorkflows).map {
+            "has jobs of workflows \($0)"
+        }
+    }
+
+    private static func difference(_ sets: [SequenceRuns], _ expected: [Sequence]) -> String? {
+        let found: [Sequence] = sets.flatMap { $0.first(.max, in: .zero..<Sequence(.max)) }.sorted()
+        let count: UInt64 = sets.reduce(0) { $0 + $1.count }
+        guard found != expected.sorted() || count != UInt64(expected.count) else { return nil }
+        return "at \(found), which it counts as \(count), and not at \(expected.sorted())"
+    }
+
+    private static func sets(of form: JobForm, in derived: StoredForms) -> [SequenceRuns] {
+        switch form {
+        case .delayed: [derived.delayed]
+        case .dead: [derived.dead, derived.departing]
+        case .schedule: [derived.schedules]
+        case .result: [derived.results]
+        case .tasks: [derived.tasks]
+        case .blocked: [derived.blocked]
+        case .outcome: [derived.outcomes]
+        case .history: [derived.history]
+        case .run: [derived.runs]
+        }
     }
 
     /// Names a job by the number in its payload, so that a copy with another ID counts too.

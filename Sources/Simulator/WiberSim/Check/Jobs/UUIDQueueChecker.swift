@@ -39,13 +39,8 @@ final class UUIDQueueChecker {
 
     /// Checks an entry of the queue, when the first node applies it.
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
-        let record = world.history.topic(Self.queue)
-        record.released = []
-        record.rolledUpAll = .max
-        let problem = world.history.counted(Self.queue, chunk, limit: nil)
-        world.checker.require(problem == nil, "statistics", problem ?? "")
+        world.count(chunk, ofQueue: Self.queue)
         chunk.forEachMessage { message in
-            record.texts[message.sequence.rawValue] = Array(message.body.payload)
             if !message.body.isRemnant { add(message, world) }
             return true
         }

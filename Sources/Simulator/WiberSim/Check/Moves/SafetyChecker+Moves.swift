@@ -8,15 +8,7 @@ extension SafetyChecker {
         moves.committed(chunk, of: queue, view.id, in: world)
         // The other checks need a log that begins with its first message.
         guard !moves.hasImports else { return true }
-        let record = world.history.topic(queue.name)
-        record.released = []
-        record.rolledUpAll = .max
-        let problem = world.history.counted(queue.name, chunk, limit: nil)
-        require(problem == nil, "statistics", problem ?? "")
-        chunk.forEachMessage { message in
-            record.texts[message.sequence.rawValue] = Array(message.body.payload)
-            return true
-        }
+        world.count(chunk, ofQueue: queue.name)
         consumers.committed(chunk, view, world)
         return true
     }

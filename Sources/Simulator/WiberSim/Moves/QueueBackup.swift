@@ -1,4 +1,3 @@
-import WiberBackup
 import WiberBase
 import WiberMeta
 import WiberShardContext
@@ -8,9 +7,7 @@ final class QueueBackup {
     /// The backup of one queue.
     struct Capture {
         let queue: MoveQueue
-        let topic: TopicBlock
-        /// The blocks after the first one.
-        var blocks: [[UInt8]] = []
+        let contents: TopicCapture
     }
 
     private static let millisecond: UInt64 = 1_000_000
@@ -68,28 +65,9 @@ final class QueueBackup {
         }
         guard let queue = random.pick(missing) else { return renew() }
         let machineIndex = random.index(below: world.settings.nodes)
-        world.ask(machineIndex, .beginBackup(topic: queue.name)) { [self] _, outcome in
-            guard case .block(let session, let block, _) = outcome else {
-                return later(10...50, captureNext)
-            }
-            do throws(BackupError) {
-                let topic = try TopicBlock(try Block.decode(block[...]))
-                read(Capture(queue: queue, topic: topic), session, machineIndex)
-            } catch {
-                checker.fail("the backup of \(queue.name) is invalid: \(error)")
-            }
-        }
-    }
-
-    private func read(_ capture: Capture, _ session: UInt64, _ machineIndex: Int) {
-        world.ask(machineIndex, .readBackup(session)) { [self] _, outcome in
-            guard case .block(_, let block, let isLast) = outcome else {
-                return later(10...50, captureNext)
-            }
-            var longer = capture
-            longer.blocks.append(block)
-            guard isLast else { return read(longer, session, machineIndex) }
-            captures.append(longer)
+        TopicCapture.take(of: queue.name, on: machineIndex, world) { [self] contents in
+            guard let contents else { return later(10...50, captureNext) }
+            captures.append(Capture(queue: queue, contents: contents))
             later(captures.count < MoveQueue.allCases.count ? 0...1_500 : 0...0, captureNext)
         }
     }

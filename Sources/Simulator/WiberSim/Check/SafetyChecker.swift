@@ -68,6 +68,7 @@ final class SafetyChecker {
     var users: UserChecker?
     var sqs: SQSChecker?
     var moves: MoveChecker?
+    var workflows: WorkflowChecker?
 
     /// Records a violation unless `condition` holds.
     ///
@@ -389,6 +390,7 @@ final class SafetyChecker {
             uuidQueue.committed(chunk, view, world)
         } else {
             return committed(chunk, ofMoveQueue: view, world)
+                || committed(chunk, ofWorkflowQueue: view, world)
         }
         return true
     }

@@ -19,6 +19,8 @@ final class FailoverDrill {
     private let clients: [FailoverClient]
     /// The clients that move jobs between queues; none in most seeds.
     private var movers: [MoveClient] = []
+    /// The clients that run workflows; none in most seeds.
+    private var workflowClients: [WorkflowClient] = []
     private let standbyOperator: StandbyOperator
     private var random: RandomSource
     private var isPublishing = true
@@ -50,6 +52,7 @@ final class FailoverDrill {
         let faults = FaultPlan(drawing: settings).faults.filter { $0.at < options.faultsUntil }
         FaultInjector(world: west).schedule(FaultPlan(faults: faults))
         if east.settings.hasMovesInFailover { startMovers() }
+        if east.settings.hasWorkflowsInFailover { startWorkflows() }
         every(30...200) { drill in
             for client in drill.clients { client.act(publishes: drill.isPublishing) }
         }
@@ -61,7 +64,10 @@ final class FailoverDrill {
     }
 
     /// Whether the topics exist.
-    private var isReady: Bool { clients[0].setup.isEmpty && movers.allSatisfy(\.creation.isEmpty) }
+    private var isReady: Bool {
+        clients[0].setup.isEmpty && movers.allSatisfy(\.creation.isEmpty)
+            && workflowClients.allSatisfy(\.creation.isEmpty)
+    }
 
     private func startMovers() {
         for site in checker.sites {
@@ -72,6 +78,14 @@ final class FailoverDrill {
         }
         movers[0].creation = MoveQueue.creation(seed: east.settings.seed)[...]
         for mover in movers { mover.live() }
+    }
+
+    private func startWorkflows() {
+        workflowClients = checker.sites.map {
+            WorkflowClient(in: $0.world, checker.workflows, seed: random.next())
+        }
+        workflowClients[0].creation = WorkflowQueue.creation(seed: east.settings.seed)[...]
+        for client in workflowClients { client.live() }
     }
 
     private func every(
@@ -127,6 +141,7 @@ final class FailoverDrill {
         }
         isPublishing = false
         finishMoves()
+        finishWorkflows()
         wait {
             guard let standby = standbyOperator.standby else { return "the standby is incomplete" }
             let primary = checker.other(than: standby)
@@ -144,6 +159,26 @@ final class FailoverDrill {
             guard let standby = standbyOperator.standby else { return "the standby is incomplete" }
             return checker.moves.unfinishedMove(in: checker.other(than: standby).world)
         }
+    }
+
+    /// Checks that the workflows go on, whichever cluster began them, and that their records expire.
+    private func finishWorkflows() {
+        for client in workflowClients { client.mode = .waiting }
+        // An incomplete standby may lack the queue, or its consumer.
+        guard !workflowClients.isEmpty, !checker.isMixed else { return }
+        for mode in [WorkflowClient.Mode.waiting, .draining] {
+            for client in workflowClients { client.mode = mode }
+            wait {
+                guard let standby = standbyOperator.standby else {
+                    return "the standby is incomplete"
+                }
+                let primary: World = checker.other(than: standby).world
+                return mode == .waiting
+                    ? checker.workflows.stalledJob(in: primary)
+                    : checker.workflows.remainingMessage(in: primary)
+            }
+        }
+        for client in workflowClients { client.mode = .waiting }
     }
 
     private func awaitStandby() {

@@ -28,9 +28,10 @@ final class DiskSpace {
         if !isReporting { report(world) }
     }
 
-    /// Starts the random shortages, in a third of the runs with jobs or moves.
+    /// Starts the random shortages, in a third of the runs with jobs, moves or workflows.
     func fillInSomeRuns(_ world: World) {
-        guard [.jobs, .redrives].contains(world.settings.scenario), world.settings.seed % 3 == 1
+        guard [.jobs, .redrives, .workflows].contains(world.settings.scenario),
+            world.settings.seed % 3 == 1
         else { return }
         fillAtRandom(seed: world.random.next(), world)
     }

@@ -66,14 +66,9 @@ package enum Simulation {
         _ options: SimulationOptions = SimulationOptions(),
         trace: TraceRecorder = TraceRecorder()
     ) -> SimulationReport {
-        var settings = Settings(drawing: seed, options.scenario)
-        if options.falsified != nil { settings.usesReference = true }
+        let world: World = makeWorld(seed: seed, options, trace: trace)
+        let settings: Settings = world.settings
         let plan = FaultPlan(faults: faults(seed: seed, options))
-        let world = World(settings, trace: trace)
-        if options.variation > 0 {
-            world.random = RandomSource(seed: seed &* 0x2545_f491 &+ options.variation)
-        }
-        world.references.mutation = options.falsified
         world.begin(plan)
         let consumers = settings.scenario.hasConsumers ? ConsumerWorkload(in: world) : nil
         if settings.scenario == .features {
@@ -95,8 +90,10 @@ package enum Simulation {
         world.diskSpace.fillInSomeRuns(world)
         let moves = settings.scenario == .redrives ? MoveWorkload(in: world) : nil
         let spread = settings.scenario == .spread ? SpreadWorkload(in: world) : nil
+        let workflows = settings.scenario == .workflows ? WorkflowWorkload(in: world) : nil
         world.run(until: FaultPlan.end)
         moves?.pause()
+        workflows?.pause()
         scale?.finish(world)
         failover?.finish()
         world.checkLiveness()
@@ -112,6 +109,7 @@ package enum Simulation {
         users?.finish(world)
         sqs?.finish(world)
         moves?.finish(world)
+        workflows?.finish()
         spread?.finish(world)
         for queue in queues { queue.finish(world) }
         finishChecks(of: world)
@@ -130,6 +128,21 @@ package enum Simulation {
             nodes: settings.nodes,
             faults: plan.faults
         )
+    }
+
+    private static func makeWorld(
+        seed: UInt64,
+        _ options: SimulationOptions,
+        trace: TraceRecorder
+    ) -> World {
+        var settings = Settings(drawing: seed, options.scenario)
+        if options.falsified != nil { settings.usesReference = true }
+        let world = World(settings, trace: trace)
+        if options.variation > 0 {
+            world.random = RandomSource(seed: seed &* 0x2545_f491 &+ options.variation)
+        }
+        world.references.mutation = options.falsified
+        return world
     }
 
     private static func finishChecks(of world: World) {

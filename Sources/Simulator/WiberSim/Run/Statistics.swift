@@ -17,6 +17,8 @@ package struct Statistics: Sendable {
         package var users = Users()
         package var sqs = SQS()
         package var moves = Moves()
+        package var workflows: Workflows = Workflows()
+        package var replacements: Replacements = Replacements()
     }
 
     /// The numbers of accepted MQTT connections, of acknowledged publishes, and of wills that arrived.
@@ -155,6 +157,52 @@ package struct Statistics: Sendable {
         /// The numbers of departing jobs at planned switchovers, and at other promotions.
         package var switchedOver = 0
         package var promoted = 0
+    }
+
+    /// The checked events of workflows, in the scenarios `workflows` and `failover`.
+    package struct Workflows: Sendable {
+        /// The numbers of acknowledged requests that have added jobs, and that were stored before.
+        package var requests: Int = 0
+        package var repeatedRequests: Int = 0
+        /// The numbers of requests from running jobs, and of refusals for a closed step.
+        package var fanOuts: Int = 0
+        package var closedSteps: Int = 0
+        /// The numbers of jobs that were unblocked, and that were sent back from the dead.
+        package var unblocked: Int = 0
+        package var retried: Int = 0
+        /// The numbers of jobs that run always, and have started after a failure in a lower step.
+        package var startedWhileStuck: Int = 0
+        package var startedAfterCancel: Int = 0
+        /// The numbers of records with each end, and of records that an erasure has stored again.
+        package var done: Int = 0
+        package var skipped: Int = 0
+        package var canceled: Int = 0
+        package var erased: Int = 0
+        /// The numbers of jobs that have ended without a record, and of missing ones that were skipped.
+        package var unrecorded: Int = 0
+        package var skippedMissing: Int = 0
+        /// The numbers of workflows whose records were deleted, and whose names were used again.
+        package var expired: Int = 0
+        package var reusedNames: Int = 0
+        /// The numbers of compared statuses and results, and of confirmed purges.
+        package var statuses: Int = 0
+        package var results: Int = 0
+        package var purges: Int = 0
+        /// The number of unfinished workflows at planned switchovers.
+        package var switchedOver: Int = 0
+        /// The number of jobs that have started in a restored or promoted copy of their workflow.
+        package var startedAfterImport: Int = 0
+    }
+
+    /// The stored publishes with `Wiber-Replace-Id`, in the scenario `workflows`.
+    package struct Replacements: Sendable {
+        /// The numbers of those that found their ID free, and that found a running job.
+        package var added: Int = 0
+        package var successors: Int = 0
+        /// The numbers of those that replaced a waiting or retrying job, a delayed one, and a successor.
+        package var ofReadyJobs: Int = 0
+        package var ofDelayedJobs: Int = 0
+        package var ofSuccessors: Int = 0
     }
 
     /// The numbers of simulator events, of node turns, and of injected faults.

@@ -82,7 +82,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case index
     /// Tenants publish, cancel and retry the jobs of queues, whose workers fail, stall and die.
     ///
-    /// In every third seed, all disks fill up now and then, and so they do in ``redrives``.
+    /// In every third seed, all disks fill up now and then, and so they do in ``redrives`` and
+    /// ``workflows``.
     case jobs
     /// An admin adds and removes stored users, while clients log in with current and old passwords.
     case users
@@ -96,6 +97,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case spread
     /// One node at a time starts from an older copy of its disk, while topics come, move and go.
     case rollbacks
+    /// Jobs wait for the lower steps of their workflows or replace others, while operators intervene.
+    case workflows
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -208,7 +211,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             ]
         case .index: Self.indexKinds
         case .rollbacks: Self.rollbackKinds
-        case .jobs: Self.jobKinds + [.fullDisk]
+        case .jobs, .workflows: Self.jobKinds + [.fullDisk]
         case .sqs: Self.jobKinds + [.clockJump, .clockJump]
         case .redrives: Self.jobKinds + [.clockJump, .clockJump, .fullDisk]
         case .users: Self.userKinds
@@ -260,7 +263,7 @@ package enum Scenario: String, CaseIterable, Sendable {
     var hasMoves: Bool {
         [.moves, .repairs, .copies, .metadata, .features, .accounts, .mqtt, .regions].contains(self)
             || hasConsumers || hasApps
-            || [.jobs, .sqs, .redrives, .spread, .rollbacks].contains(self)
+            || [.jobs, .sqs, .redrives, .spread, .rollbacks, .workflows].contains(self)
     }
 
     /// Whether MQTT devices connect.
@@ -292,7 +295,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             .relocations, .handovers, .rollbacks:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies, .features, .accounts, .mqtt,
-            .regions, .http, .mixed, .index, .jobs, .users, .sqs, .redrives:
+            .regions, .http, .mixed, .index, .jobs, .users, .sqs, .redrives, .workflows:
             1_000_000_000
         case .scale: 1_200_000_000
         case .failover: 2_500_000_000
@@ -320,7 +323,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks, .relocations, .handovers, .failover, .index, .jobs, .users,
-            .scale, .sqs, .redrives, .spread, .rollbacks:
+            .scale, .sqs, .redrives, .spread, .rollbacks, .workflows:
             2_000_000_000
         case .idleExpiry, .consumers, .queues, .copies, .metadata, .features, .accounts, .regions,
             .http:
@@ -384,7 +387,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .features: settings.drawForFeatures(&random)
         case .failover: settings.drawForFailover(&random)
         case .index: settings.drawForIndex(&random)
-        case .jobs: settings.drawForJobs(&random)
+        case .jobs, .workflows: settings.drawForJobs(&random)
         case .sqs, .redrives: settings.drawForSQS(&random)
         case .users: settings.drawForUsers(&random)
         case .scale: settings.drawForScale(&random)

@@ -77,6 +77,8 @@ extension Settings {
         network.spike = 5_000_000...60_000_000
         drawForFeatures(&random)
         workload = Workload(clients: 1, pause: 500_000_000...2_000_000_000, burst: 1)
+        // Workflows then begin while some nodes are still to be upgraded.
+        if scenario == .workflows, seed % 8 == 6 { levelsVary = true }
     }
 
     mutating func drawForSQS(_ random: inout RandomSource) {

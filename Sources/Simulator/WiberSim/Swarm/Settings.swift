@@ -95,10 +95,13 @@ package struct Settings {
     var hasUUIDQueue: Bool { scenario == .jobs && seed % 10 == 7 }
     /// Whether jobs move between the queues of a primary that has a standby.
     var hasMovesInFailover: Bool { scenario == .failover && seed % 7 == 0 }
+    /// Whether a primary that has a standby runs workflows.
+    var hasWorkflowsInFailover: Bool { scenario == .failover && seed % 5 == 1 }
     /// The topics that faults move, and whose leaders they prefer.
     var faultTopics: [String] {
         if scenario == .failover {
-            let queues = hasMovesInFailover ? MoveQueue.allCases.map(\.name) : []
+            var queues = hasMovesInFailover ? MoveQueue.allCases.map(\.name) : []
+            if hasWorkflowsInFailover { queues.append(WorkflowQueue.name) }
             return (FailoverClient.topics + queues).map { "\(StandbyChecker.account)/\($0)" }
         }
         if scenario == .index { return IndexedTopic.allCases.map(\.rawValue) }
@@ -109,6 +112,7 @@ package struct Settings {
             return PlannedSQSQueue.allCases.map(\.rawValue) + PlannedFIFOQueue.allCases.map(\.topic)
         }
         if scenario == .redrives { return MoveQueue.allCases.map(\.name) }
+        if scenario == .workflows { return [WorkflowQueue.name] }
         if scenario == .accounts {
             return Team.topics(replicas: 1).map(\.qualifiedName.description) + ["ids"]
         }
@@ -215,7 +219,7 @@ package struct Settings {
             limits.partWindowBytes = 16 << 10
         }
         let untiered: [Scenario] = [
-            .failover, .index, .jobs, .users, .scale, .sqs, .redrives, .spread,
+            .failover, .index, .jobs, .users, .scale, .sqs, .redrives, .spread, .workflows,
         ]
         if seed % 3 == 1, !untiered.contains(scenario) { drawForArchive() }
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3

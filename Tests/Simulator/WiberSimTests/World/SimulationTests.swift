@@ -202,6 +202,36 @@ struct SimulationTests {
         #expect(hasBoth)
     }
 
+    @Test func `the workflows scenario has every kind of start, end and replacement`() {
+        // Not every seed has a job that ends on a full disk, or an erased record.
+        let hasAll = [1, 4, 10, 16].contains { (seed: UInt64) in
+            let counts = counts(of: .workflows, seed: seed)
+            let (flows, replaced) = (counts.features.workflows, counts.features.replacements)
+            let rare: [Int] = [
+                flows.repeatedRequests, flows.fanOuts, flows.closedSteps, flows.retried,
+                flows.startedWhileStuck, flows.startedAfterCancel, flows.skipped, flows.canceled,
+                flows.erased, flows.unrecorded, flows.reusedNames, flows.startedAfterImport,
+                replaced.successors, replaced.ofReadyJobs, replaced.ofDelayedJobs,
+                replaced.ofSuccessors, counts.restores,
+            ]
+            return !rare.contains(0) && flows.unblocked > 50 && flows.done > 100
+                && flows.expired > 20 && flows.statuses > 20 && flows.results > 10
+        }
+        #expect(hasAll)
+    }
+
+    @Test func `workflows begin during an upgrade`() {
+        #expect(counts(of: .workflows, seed: 6).features.workflows.done > 20)
+    }
+
+    @Test func `workflows go on after switchovers and promotions`() {
+        let hasBoth = [1, 6, 11, 21].contains { (seed: UInt64) in
+            let flows = counts(of: .failover, seed: seed).features.workflows
+            return flows.switchedOver > 0 && flows.startedAfterImport > 0
+        }
+        #expect(hasBoth)
+    }
+
     @Test func `a seed of another scenario with a tiny index reads files`() {
         let report = Simulation.run(seed: 45, SimulationOptions(.operations))
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")

@@ -85,9 +85,8 @@ final class ConsumerChecker {
 
     /// Checks an entry of a topic, when the first node applies it.
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
-        guard world.settings.scenario.hasConsumers || world.settings.scenario == .jobs else {
-            return
-        }
+        let scenario: Scenario = world.settings.scenario
+        guard scenario.hasConsumers || scenario == .jobs || scenario == .workflows else { return }
         let topic = topic(view.name)
         if chunk.id.term > topic.messages.lastEntry.term {
             for consumer in topic.plans.compactMap({ topic.consumers[$0.name] }) {

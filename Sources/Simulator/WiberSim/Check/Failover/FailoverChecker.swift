@@ -27,6 +27,8 @@ final class FailoverChecker {
     let west: FailoverSite
     /// The checker of the jobs that move between queues, which only some seeds have.
     let moves: MoveChecker
+    /// The checker of the workflows, which only some seeds have.
+    let workflows: WorkflowChecker
     /// Whether the operator has accepted topics that need not agree with each other.
     private(set) var isMixed = false
     /// The first message that was published after the operator last accepted such topics.
@@ -43,6 +45,8 @@ final class FailoverChecker {
         self.east = FailoverSite("east", east)
         self.west = FailoverSite("west", west)
         moves = MoveChecker(in: east, hasImports: true)
+        let planner = WorkflowPlanner(in: east, seed: east.settings.seed)
+        workflows = WorkflowChecker(in: east, planner, hasImports: true)
     }
 
     var sites: [FailoverSite] { [east, west] }
@@ -106,6 +110,11 @@ final class FailoverChecker {
         topic.isFenced = chunk.header.isFenced
         if let queue = MoveQueue(rawValue: topic.name) {
             moves.committed(chunk, of: queue, group, in: cluster)
+        }
+        if topic.name == WorkflowQueue.name {
+            topic.applyToQueue(chunk)
+            let isImport: Bool = topic.configuration.isInert || topic.awaitsRepair
+            workflows.committed(chunk, of: group, isImport: isImport, in: cluster)
         }
         if topic.name == PlannedQueue.keyed.name {
             topic.applyToQueue(chunk)
@@ -289,6 +298,7 @@ final class FailoverChecker {
         }
         if claim == .max {
             moves.beginSwitchover(to: site.world)
+            workflows.beginSwitchover(from: primary.world, to: site.world)
         } else {
             moves.beginFork(in: site.world)
         }

@@ -182,6 +182,13 @@ extension Mutant {
         case .sqsGroupShared, .sqsLateDeleteAccepted, .sqsGroupSentBackward, .sqsDedupIDIgnored,
             .sqsPredecessorIgnored:
             "invariant: SQS groups"
+        case .activeStepPassed, .deadJobPassed, .canceledJobPassed, .missingJobsIgnored,
+            .lowerStepsCalledDone, .finishedStepsRepeated, .recordedJobKept:
+            "invariant: Workflow steps"
+        case .unblockingNotResumed, .laterStepsNotCanceled, .workflowRecordsKept:
+            "invariant: Workflow liveness"
+        case .successorNotBlocked, .replacementDropped, .replacedJobReserved, .successorsForgotten:
+            "invariant: Replaced jobs"
         }
     }
 }

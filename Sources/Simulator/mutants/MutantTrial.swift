@@ -195,7 +195,12 @@ extension Mutant {
         case .moveDeletesBeforeCopy, .moveForgetsPosition, .moveIgnoresBackup,
             .moveRecallsCopiedJob, .moveForgetsRecall, .moveForgetsAuthor, .moveNeedsSpace:
             .nodes(.redrives)
-        case .replacedFormsKept: .nodes(.failover)
+        case .replacedFormsKept, .recordedJobKept: .nodes(.failover)
+        case .activeStepPassed, .deadJobPassed, .canceledJobPassed, .missingJobsIgnored,
+            .lowerStepsCalledDone, .finishedStepsRepeated, .unblockingNotResumed,
+            .laterStepsNotCanceled, .workflowRecordsKept, .successorNotBlocked, .replacementDropped,
+            .replacedJobReserved, .successorsForgotten:
+            .nodes(.workflows)
         case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed, .sqsDeleteConfirmedEarly,
             .sqsDelayedCountedVisible, .sqsKnownKeyTrusted, .sqsDroppedKeyKept,
             .sqsRequestNotRepeated, .sqsGroupShared, .sqsLateDeleteAccepted, .sqsGroupSentBackward,

@@ -618,4 +618,35 @@ package enum Mutant: String, CaseIterable, Sendable {
     case sqsPredecessorIgnored
     /// A FIFO queue recognizes only an SDK's retries, and not a repeated deduplication ID.
     case sqsDedupIDIgnored
+
+    // MARK: Workflows and replaced jobs
+
+    /// A step starts while the last job of a lower one is still running.
+    case activeStepPassed
+    /// A dead job does not block the later steps.
+    case deadJobPassed
+    /// The later steps go on after a cancel.
+    case canceledJobPassed
+    /// A workflow goes on although it lacks jobs.
+    case missingJobsIgnored
+    /// A job that runs always is told that the lower steps are done, even if they are not.
+    case lowerStepsCalledDone
+    /// A new leader forgets the IDs of a workflow's finished jobs.
+    case finishedStepsRepeated
+    /// A promoted standby keeps a workflow's job beside its record.
+    case recordedJobKept
+    /// A new leader does not unblock the jobs whose lower steps were done before its term.
+    case unblockingNotResumed
+    /// A cancel leaves the later steps blocked.
+    case laterStepsNotCanceled
+    /// The records of a workflow are never deleted.
+    case workflowRecordsKept
+    /// A publish replaces a running job at once.
+    case successorNotBlocked
+    /// A publish that must replace a job counts as a duplicate.
+    case replacementDropped
+    /// The reservation of a replaced job can precede its removal in the log.
+    case replacedJobReserved
+    /// A new leader does not unblock the successors that it finds.
+    case successorsForgotten
 }

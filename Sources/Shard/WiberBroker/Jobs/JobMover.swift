@@ -140,6 +140,9 @@ package final class JobMover {
     func unblock(_ sequence: Sequence, after lower: LowerSteps?, _ slot: GroupSlot) -> Outcome {
         guard isLive(sequence, slot) else { return .gone }
         guard let found = recent.message(sequence, slot) else { return .later }
+        if Mutant.lowerStepsCalledDone.isOn, lower == .stuck {
+            return unblock(sequence, after: .done, slot)
+        }
         let now: Timestamp = shard.clock.estimate
         let delay: UInt64 = groups.withSettings(slot) { $0.stream.queue?.delay ?? 0 }
         let due: Timestamp =

@@ -132,6 +132,7 @@ final class JobRepair: TopicComponent {
         }
         // The record of a workflow's job is its last form, because later steps may have started.
         let recorded: JobIdentity? = JobRecord.job(of: body)
+        if Mutant.recordedJobKept.isOn, recorded != nil { return nil }
         guard let origin = body.jobOrigin, let job = reader.identity(of: body) ?? recorded else {
             return nil
         }

@@ -216,6 +216,8 @@ package final class JobDependencies: TopicComponent {
             guard !shard.work.isExhausted else { return groups.markDirty(slot) }
         }
         queue.table.sort()
+        if Mutant.unblockingNotResumed.isOn { while queue.table.takeChanged() != nil {} }
+        if Mutant.successorsForgotten.isOn { queue.successors = RingBuffer() }
         queue.isLoaded = true
         charge(queue)
     }

@@ -107,13 +107,18 @@ extension PublishRewriter {
             rewrite.holder = holder
             return rewrite
         }
+        if Mutant.replacementDropped.isOn {
+            rewrite.holder = holder
+            return rewrite
+        }
         // The ID is held until a removal is in the log, and that may be the job's end.
         guard groups.withTopic(slot, { $0.isLive(sequence) }) else {
             return try follow(sequence, with: publish, rules, now: now)
         }
         guard let found = recent.message(sequence, slot),
-            let hasWorker = dependencies.hasWorker(sequence, slot)
+            var hasWorker = dependencies.hasWorker(sequence, slot)
         else { throw PublishRefusal(.messageLoading) }
+        if Mutant.successorNotBlocked.isOn { hasWorker = false }
         return try found.body.withBody { old throws(PublishRefusal) in
             guard !WorkflowPlace.isStated(in: old) else {
                 throw JobRules.refusal("the job of a workflow has its ID, and cannot be replaced")
@@ -126,6 +131,7 @@ extension PublishRewriter {
             }
             rewrite.replaced = PublishConditions.Replaced(sequence, length: found.body.length)
             rewrite.replacesReadyJob = old.jobForm == nil
+            if Mutant.replacedJobReserved.isOn { rewrite.replacesReadyJob = false }
             rewrite.superseded = sequence
             rewrite.value = JobTally.replacedValue
             rewrite.internalID = MessageBody.withMoveID(

@@ -80,7 +80,10 @@ package final class Workflow {
     }
 
     /// The number of jobs that are gone without a record, as after a forced promotion.
-    package var missingCount: UInt64 { size - min(size, knownCount) }
+    package var missingCount: UInt64 {
+        if Mutant.missingJobsIgnored.isOn { return 0 }
+        return size - min(size, knownCount)
+    }
 
     /// The number of jobs that are not missing.
     var knownCount: UInt64 { presentCount &+ unwrittenCount }
@@ -113,6 +116,9 @@ package final class Workflow {
         size = max(size, entry.place.size)
         created = min(created, entry.original.created)
         if let digest { originals[digest] = entry.original }
+        if Mutant.finishedStepsRepeated.isOn, entry.finished != nil, let digest {
+            originals[digest] = nil
+        }
         if entry.place.runsAlways { steps[index].runsAlways = true }
         count(Int(entry.weight), entry.stage, in: steps[index])
         return steps[index]
@@ -127,7 +133,10 @@ package final class Workflow {
     /// Notes that a job which does not run always is no longer blocked.
     func didStart(step: UInt32) { startedStep = max(startedStep, step) }
 
-    func didCancel(step: UInt32) { canceledStep = min(canceledStep ?? step, step) }
+    func didCancel(step: UInt32) {
+        if Mutant.canceledJobPassed.isOn { return }
+        canceledStep = min(canceledStep ?? step, step)
+    }
 
     func didEndJob(at time: Timestamp) { lastEnd = max(lastEnd, time) }
 

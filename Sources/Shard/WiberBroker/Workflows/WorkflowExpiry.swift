@@ -36,6 +36,7 @@ package final class WorkflowExpiry: TopicComponent {
     }
 
     package func sweep(_ slot: GroupSlot) {
+        if Mutant.workflowRecordsKept.isOn { return }
         guard groups[slot].isLeader, dependencies.isInUse(slot),
             let queue = dependencies.loaded(slot)
         else { return }

@@ -30,7 +30,13 @@ extension WorkflowTable {
             if lower == .done {
                 moves += blocked(.blocked, in: step, limit: limit).map { .unblock($0, nil) }
             }
+            if Mutant.activeStepPassed.isOn, moves.isEmpty, step.counts.unfinished == 1,
+                step.counts.active == 1
+            {
+                continue
+            }
             guard moves.isEmpty, step.counts.active == 0 else { return moves }
+            if Mutant.deadJobPassed.isOn { continue }
             if step.counts.unfinished > 0, lower == .done { lower = .stuck }
         }
         return []
@@ -46,6 +52,7 @@ extension WorkflowTable {
 
     /// The highest steps come first, so that no job outlasts a lower one that has left no record.
     private func cancels(of workflow: Workflow, limit: Int) -> [Move] {
+        if Mutant.laterStepsNotCanceled.isOn { return [] }
         guard let canceledStep = workflow.canceledStep, workflow.counts[.blocked] > 0 else {
             return []
         }

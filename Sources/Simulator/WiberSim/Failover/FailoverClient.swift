@@ -37,7 +37,7 @@ final class FailoverClient {
         let worker = #""durable_name":"w","ack_policy":"explicit","ack_wait":2000000000"#
         let settings = #"{\#(worker),"metadata":{"wiber.dlq":"dead"}}"#
         setup.append(("CONSUMER.CREATE.jobs.w", #"{"stream_name":"jobs","config":\#(settings)}"#))
-        for request in queue?.creation ?? [] {
+        for request in queue?.creation(seed: site.world.settings.seed) ?? [] {
             setup.append((request.subject, String(decoding: request.payload, as: UTF8.self)))
         }
     }

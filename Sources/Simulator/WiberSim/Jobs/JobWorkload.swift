@@ -24,7 +24,9 @@ final class JobWorkload {
             JobWorker(name: "\(queue.name)\($0)", checker, client, seed: world.random.next())
         }
         world.checker.jobQueues.append(checker)
-        for request in queue.creation { addStep(request.subject, request.payload) }
+        for request in queue.creation(seed: world.settings.seed) {
+            addStep(request.subject, request.payload)
+        }
         if queue.hasKey {
             steps.append { client.set(PlannedQueue.pausedTenant, isPaused: true, $0, then: $1) }
             steps.append {

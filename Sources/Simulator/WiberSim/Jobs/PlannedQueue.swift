@@ -49,14 +49,15 @@ enum PlannedQueue: String, CaseIterable {
     /// The time from a job's first due time to its deadline, in nanoseconds.
     var expireAfter: UInt64? { self == .unkeyed ? 6_000_000_000 : nil }
 
-    /// The requests that create the queue, with their subjects after `$JS.API.`.
-    var creation: [QueuePlan.Request] {
+    /// Returns the requests that create the queue, with their subjects after `$JS.API.`.
+    func creation(seed: UInt64) -> [QueuePlan.Request] {
         var settings = [
             "replicas": "3", "ack_wait": "1s", "retry": "800ms..1200ms",
             "attempts": "\(Self.attemptsMax)", "max_running": "\(Self.runningMax)",
         ]
         settings["expire_after"] = expireAfter.map { "\($0 / 1_000_000)ms" }
         settings["dead_max_age"] = deadMaxAge.map { "\($0 / 1_000_000)ms" }
+        if seed % 5 == 4 || seed % 10 == 8 { settings["history"] = "8" }
         if hasKey {
             settings["key"] = "subject:2"
             settings["key_in_flight"] = "\(runningMax(of: ""))"

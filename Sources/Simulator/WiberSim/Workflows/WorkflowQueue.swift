@@ -26,6 +26,7 @@ enum WorkflowQueue {
             "retry": "100ms..400ms", "attempts": "2", "dedup_window": "\(window / 1_000_000)ms",
         ]
         if deletesDeadJobs(seed: seed) { settings["dead_max_age"] = "3s" }
+        if seed % 9 == 8 { settings["history"] = "8" }
         if seed % 5 == 4 { settings["ordered"] = "true" }
         do throws(QueuePlan.Invalid) {
             return try QueuePlan(name, settings).requests

@@ -77,7 +77,8 @@ public enum FeatureError: UInt16, Error, Sendable, CaseIterable {
     case atomicCommitInvalid = 10_200
     /// A `Nats-Msg-Id` of an atomic batch is a duplicate.
     ///
-    /// After a retry, this means that the batch is stored.
+    /// After a retry, this means that the batch is stored. A job queue leaves such jobs out, and
+    /// refuses only a batch that has one ID twice.
     case atomicDuplicate = 10_201
     /// `Nats-Schedule-Source` is not another subject of the topic.
     case scheduleSourceInvalid = 10_203

@@ -4,6 +4,39 @@
 ///
 ///     Wiber-Workflow-Place: <birth> <size>
 public struct WorkflowPlace: Equatable, Sendable {
+    /// The first value of each header, which one pass over a job's headers finds.
+    private struct Values {
+        var name: UnsafeRawBufferPointer?
+        var step: UnsafeRawBufferPointer?
+        var always: UnsafeRawBufferPointer?
+        var stamp: UnsafeRawBufferPointer?
+
+        init(in headers: UnsafeRawBufferPointer) {
+            var start: Int = 0
+            while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start)
+            {
+                let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
+                start = end + 1
+                guard line.first == UInt8(ascii: "W") else { continue }
+                name = name ?? Self.value(of: .workflow, in: line)
+                step = step ?? Self.value(of: .step, in: line)
+                always = always ?? Self.value(of: .always, in: line)
+                stamp = stamp ?? Self.value(of: .workflowPlace, in: line)
+            }
+        }
+
+        @inline(__always)
+        private static func value(
+            of header: Header,
+            in line: UnsafeRawBufferPointer
+        ) -> UnsafeRawBufferPointer? {
+            line.isHeader(header) ? NATSHeaders.trimmed(line[(header.utf8.count + 1)...]) : nil
+        }
+    }
+
+    /// Most jobs have fewer bytes of headers than the four that a workflow needs.
+    private static let headersMin: Int = 80
+
     /// The longest name of a workflow, in bytes.
     public static let nameLengthMax: Int = 255
     /// The numbers that a step can have.
@@ -31,16 +64,16 @@ public struct WorkflowPlace: Equatable, Sendable {
 
     /// Reads the place of a stored job, or returns `nil` if the job has no workflow.
     public init?(_ job: MessageBody) {
-        guard let value = Self.stamp(in: job), let headers = job.headers,
-            let name = NATSHeaders.value(of: .workflow, in: headers),
-            name.count <= Self.nameLengthMax,
-            let step = NATSHeaders.value(of: .step, in: headers).flatMap(Self.step(in:)),
+        guard let headers = job.headers, headers.count > Self.headersMin else { return nil }
+        let values: Values = Values(in: headers)
+        guard let value = values.stamp, let name = values.name,
+            (1...Self.nameLengthMax).contains(name.count),
+            let step = values.step.flatMap(Self.step(in:)),
             let space = value.firstIndex(of: UInt8(ascii: " ")),
             let birth = Self.number(in: value[..<space]),
             let size = Self.number(in: value[(space + 1)...])
         else { return nil }
-        let runsAlways: Bool =
-            NATSHeaders.value(of: .always, in: headers)?.elementsEqual("true".utf8) == true
+        let runsAlways: Bool = values.always?.elementsEqual("true".utf8) == true
         self.init(name: ByteString(bytes: name), step: step, runsAlways: runsAlways)
         self.birth = Sequence(birth)
         self.size = size
@@ -57,7 +90,11 @@ public struct WorkflowPlace: Equatable, Sendable {
     }
 
     /// Returns whether the leader has made a message of a queue the job of a workflow.
-    public static func isStated(in job: MessageBody) -> Bool { stamp(in: job) != nil }
+    @inline(__always)
+    public static func isStated(in job: MessageBody) -> Bool {
+        guard let headers = job.headers, headers.count > headersMin else { return false }
+        return NATSHeaders.value(of: .workflowPlace, in: headers) != nil
+    }
 
     /// Returns whether a name passes through a header and through JSON unchanged.
     public static func isValid(name: some Collection<UInt8>) -> Bool {
@@ -71,13 +108,6 @@ public struct WorkflowPlace: Equatable, Sendable {
         number(in: value[...]).map { UInt32(clamping: $0) }.flatMap {
             steps.contains($0) ? $0 : nil
         }
-    }
-
-    @inline(__always)
-    private static func stamp(in job: MessageBody) -> UnsafeRawBufferPointer? {
-        // Most jobs have fewer bytes of headers than the four that a workflow needs.
-        guard let headers = job.headers, headers.count > 80 else { return nil }
-        return NATSHeaders.value(of: .workflowPlace, in: headers)
     }
 
     private static func number(in digits: Slice<UnsafeRawBufferPointer>) -> UInt64? {

@@ -166,7 +166,7 @@ package final class JobStore {
         _ jobs: ArraySlice<EndedJob>,
         _ slot: GroupSlot
     ) -> ArraySlice<EndedJob> {
-        guard !takesRecords(slot), let first = jobs.firstIndex(where: { $0.place != nil }) else {
+        guard !takesRecords(slot), let first = jobs.firstIndex(where: { $0.isOfWorkflow }) else {
             return jobs
         }
         guard let table = dependencies.table(slot) else { return jobs[..<first] }
@@ -187,7 +187,7 @@ package final class JobStore {
     private func log(_ given: ArraySlice<EndedJob>, _ slot: GroupSlot) -> Bool {
         var jobs: ArraySlice<EndedJob> = given
         let leavesRemnants = takesRemnants(slot)
-        let hasOutcomes: Bool = jobs.contains { $0.place != nil }
+        let hasOutcomes: Bool = jobs.contains { $0.isOfWorkflow }
         let leavesOutcomes: Bool = hasOutcomes && takesRecords(slot)
         let keptBytes = jobs.reduce(0) { $0 + $1.keptLengthMax }
         let hasTime: Bool = shard.clock.isReady(electedAt: groups[slot].electedAt)
@@ -200,9 +200,8 @@ package final class JobStore {
         for job in jobs where job.outcome == .canceled {
             finishedJobs.willPerform(.remove(job.sequence), slot)
         }
-        if hasOutcomes { stampSizes(of: &jobs, slot) }
         if !leavesRemnants {
-            let unrecorded: [EndedJob] = jobs.filter { $0.place == nil || !leavesOutcomes }
+            let unrecorded: [EndedJob] = jobs.filter { !$0.isOfWorkflow || !leavesOutcomes }
             removeWithoutMessages(unrecorded[...], slot)
             for index in jobs.indices { jobs[index].keepOnlyOutcome() }
         }
@@ -210,24 +209,17 @@ package final class JobStore {
             // Log time falls behind in an idle topic, which would shorten the remnant's life.
             let isTrusted = !shard.clock.refusesPublishes(as: shard.selfID)
             let time = isTrusted ? clocks.messageTime(slot) : clocks.logTime(slot)
-            let records = topics.update(slot) { EndedJob.replace(jobs, in: &$0, wall: time) }
-            if !records.isEmpty { dependencies.didStore(records, slot) }
+            let table: WorkflowTable? = hasOutcomes ? dependencies.begin(slot)?.table : nil
+            let records: [EndedJob.StoredRecord] = topics.update(slot) { topic in
+                EndedJob.replace(jobs, in: &topic, wall: time) {
+                    table?.workflow(of: $0)?.size ?? 0
+                }
+            }
+            if !records.isEmpty { dependencies.didStore(records, of: jobs, slot) }
         }
         dependencies.didEnd(jobs, slot)
         retention.logRemovals(slot)
         return true
-    }
-
-    /// Gives each record the present size of its workflow, by which a later leader finds gaps.
-    private func stampSizes(of jobs: inout ArraySlice<EndedJob>, _ slot: GroupSlot) {
-        guard let table = dependencies.begin(slot)?.table else { return }
-        for index in jobs.indices {
-            guard var place = jobs[index].place, let size = table.workflow(of: place)?.size,
-                size > place.size
-            else { continue }
-            place.size = size
-            jobs[index].records[0].purpose = .workflow(place)
-        }
     }
 
     /// Queues the removal of jobs on a full disk, and keeps their ends in memory.
@@ -236,11 +228,11 @@ package final class JobStore {
         let time: Timestamp = shard.clock.estimate
         for var job in jobs {
             topics[slot].remove(job.sequence, length: job.length)
-            guard job.place != nil, let queue = dependencies.loaded(slot),
-                queue.table.removeWithoutRecord(job.sequence, at: time) != nil
+            guard job.isOfWorkflow, let queue = dependencies.loaded(slot),
+                let workflow = queue.table.removeWithoutRecord(job.sequence, at: time)
             else { continue }
             job.keepOnlyOutcome()
-            queue.unwritten.append(job.complete(job.records[0], at: time))
+            queue.unwritten.append(job.record(at: 0, time: time) { _ in workflow.size })
         }
     }
 

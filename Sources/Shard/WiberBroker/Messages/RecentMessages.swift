@@ -136,6 +136,11 @@ final class RecentMessages {
         return bytes
     }
 
+    /// Returns the size of the next read, which has several chunks if the messages are close together.
+    private static func budget(for sorted: [Sequence]) -> Int {
+        sorted.count > 16 && sorted[16].rawValue - sorted[0].rawValue < 256 ? 512 << 10 : 1
+    }
+
     /// Reads the chunk with the message `first`, and then those with the other wanted ones.
     private func read(_ plan: ReadPlan, _ first: Key, bytesLeft: Int) {
         diskReads.read(plan, .trimmable) { [unowned self] chunks in
@@ -143,13 +148,19 @@ final class RecentMessages {
             guard let slot = groups.slotOfGroup[first.group] else { return }
             var bytes = 0
             for chunk in chunks ?? [] {
-                let range = chunk.header.baseSequence..<chunk.header.nextSequence
-                bytes += keep(rest.filter(range.contains), from: chunk, first)
-                rest.removeAll(where: range.contains)
+                let start: Int = rest.partitionPoint { $0 < chunk.header.baseSequence }
+                let end: Int = max(start, rest.partitionPoint { $0 < chunk.header.nextSequence })
+                guard start < end else { continue }
+                bytes += keep(Array(rest[start..<end]), from: chunk, first)
+                rest.removeSubrange(start..<end)
             }
             guard bytes > 0 else { return groups.retryLater(slot) }
             guard bytes < bytesLeft, let next = rest.first, key(first.sequence, slot) == first,
-                case .plan(let plan) = groups.locate(of: next, slot, byteBudget: 1)
+                case .plan(let plan) = groups.locate(
+                    of: next,
+                    slot,
+                    byteBudget: Self.budget(for: rest)
+                )
             else { return groups.markDirty(slot) }
             wanted[first.group] = Set(rest)
             read(plan, key(next, slot), bytesLeft: bytesLeft - bytes)

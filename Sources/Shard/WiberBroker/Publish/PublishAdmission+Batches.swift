@@ -189,12 +189,15 @@ extension PublishAdmission {
             try rewrite.apply(to: publish.body) { rewritten throws(PublishRefusal) in
                 var body = rewritten
                 let start = bytes.count
-                var conditions = try resolve(&body, PublishOptions(body.headers), rewrite, &context)
+                let conditions = try resolve(&body, PublishOptions(body.headers), rewrite, &context)
                 if context.rules.uuids == nil,
                     let job = context.rules.dedup.jobs?.identity(of: body),
                     !jobs.insert(job).inserted
                 {
-                    conditions.unfinishedJob = .zero  // The batch has two jobs with one ID.
+                    throw PublishRefusal(
+                        .atomicDuplicate,
+                        String(decoding: job.id.prefix(256), as: UTF8.self)
+                    )
                 }
                 let subject = rewriter.subject(of: body, context.slot)
                 try checkOrder(conditions, subject, after: resolved.count, context.slot)

@@ -149,7 +149,12 @@ final class PublishRewriter {
     ) {
         let slot: GroupSlot = context.slot
         guard context.rules.dedup.jobs == nil else {
-            return dependencies.didStore(message, replacing: old, slot)
+            let form: JobForm? = message.body.jobForm
+            // Most blocked jobs move soon, when their chunk has already left the memory.
+            if form == .blocked {
+                recent.remember(message.body, message.sequence, at: message.time, slot)
+            }
+            return dependencies.didStore(message, form: form, replacing: old, slot)
         }
         guard groups[slot].configuration.stream.isCounter || message.body.timer != nil,
             !groups[slot].configuration.holdsDelayed

@@ -23,6 +23,8 @@ package final class JobDependencies: TopicComponent {
         var successorOf: [Sequence: Sequence] = [:]
         /// Those whose predecessors have ended, and that need not wait for their turn in the list.
         var released: Successors = RingBuffer()
+        /// The workflows whose moves have begun to load their messages, and the last of those.
+        var loading: (workflows: [Workflow], message: Sequence?) = ([], nil)
         /// The records that wait for space on a full disk.
         var unwritten: RingBuffer<JobRecord> = RingBuffer()
         /// The jobs that an age limit has ended.
@@ -84,10 +86,14 @@ package final class JobDependencies: TopicComponent {
             || groups.withTopic(slot) { $0.forms.firstDependent(from: .zero) != nil }
     }
 
-    /// Returns whether the memory for workflows can take `bytes` more for a queue's account.
-    func hasMemory(_ bytes: Int, for queue: Queue) -> Bool {
+    /// Returns whether the memory for workflows can take `bytes` more for a key of a queue.
+    ///
+    /// A key leaves as much free as it takes, so that one tenant cannot stop the others.
+    func hasMemory(_ bytes: Int, forKey key: [UInt8], in queue: Queue) -> Bool {
         charge(queue)
-        return budget.admits(bytes, in: queue.account)
+        let spare: Int = key.isEmpty ? 0 : queue.table.byteCount(ofKey: key)
+        return bytes + spare <= budget.limit - budget.used
+            && budget.admits(bytes, in: queue.account)
     }
 
     /// Brings the budget up to date with a queue.
@@ -128,29 +134,32 @@ package final class JobDependencies: TopicComponent {
 
     /// Follows a message that has just been added to the open chunk of a job queue.
     @inline(__always)
-    func didStore(_ message: Message, replacing old: Sequence?, _ slot: GroupSlot) {
-        let form: JobForm? = message.body.jobForm
+    func didStore(_ message: Message, form: JobForm?, replacing old: Sequence?, _ slot: GroupSlot) {
         guard form == .blocked || form == .outcome || WorkflowPlace.isStated(in: message.body),
             let queue = begin(slot)
         else { return }
         add(message, form: form, replacing: old, to: queue, slot)
     }
 
-    /// Follows the records that have just replaced their jobs.
-    func didStore(_ records: [EndedJob.StoredRecord], _ slot: GroupSlot) {
-        guard records.contains(where: { $0.record.place != nil }), let table = begin(slot)?.table
-        else { return }
-        for stored in records where stored.record.place != nil {
-            let (record, length): (JobRecord, Int) = (stored.record, Int(stored.length))
-            if !table.move(
-                stored.job,
+    /// Follows the records that have just replaced some jobs.
+    func didStore(
+        _ records: [EndedJob.StoredRecord],
+        of jobs: ArraySlice<EndedJob>,
+        _ slot: GroupSlot
+    ) {
+        guard let table = begin(slot)?.table else { return }
+        for stored in records {
+            let (index, length): (Int, Int) = (stored.jobIndex, Int(stored.length))
+            let isMoved: Bool = table.move(
+                jobs[index].sequence,
                 to: stored.sequence,
                 form: nil,
-                record: record,
+                end: (stored.end, stored.time),
                 length: length
-            ),
-                let entry = WorkflowEntry(record, at: stored.sequence)
-            {
+            )
+            guard !isMoved else { continue }
+            let record: JobRecord = jobs[index].record(at: 0, time: stored.time) { $0.size }
+            if let entry = WorkflowEntry(record, at: stored.sequence) {
                 table.add(entry, at: stored.sequence, length: length)
             }
         }
@@ -177,7 +186,13 @@ package final class JobDependencies: TopicComponent {
         let (body, sequence): (MessageBody, Sequence) = (message.body, message.sequence)
         let record: JobRecord? = form == .outcome ? JobRecord(body) : nil
         if let old,
-            queue.table.move(old, to: sequence, form: form, record: record, length: message.length)
+            queue.table.move(
+                old,
+                to: sequence,
+                form: form,
+                end: record.map { ($0.end, $0.finished) },
+                length: message.length
+            )
         {
             return
         }

@@ -43,6 +43,11 @@ package final class Workflow {
         let created: Timestamp
     }
 
+    /// The estimated memory for all workflows of one key.
+    final class KeyMemory {
+        var byteCount: Int = 0
+    }
+
     /// The most steps of one workflow.
     static let stepsMax: Int = 10_000
 
@@ -73,10 +78,20 @@ package final class Workflow {
     private var presentCount: UInt64 = 0
     /// No earlier element of ``steps`` has an unfinished job.
     private var firstOpen: Int = 0
+    /// The number of messages that were added, which never falls.
+    private var addedCount: Int = 0
+    let keyMemory: KeyMemory
 
-    init(_ name: Name, birth: Sequence) {
+    init(_ name: Name, birth: Sequence, _ keyMemory: KeyMemory) {
         self.name = name
         self.birth = birth
+        self.keyMemory = keyMemory
+    }
+
+    /// The estimated memory in use, in bytes.
+    var byteCount: Int {
+        addedCount * WorkflowTable.costs.job + steps.count * WorkflowTable.costs.step
+            + WorkflowTable.costs.workflow
     }
 
     /// The number of jobs that are gone without a record, as after a forced promotion.
@@ -112,6 +127,7 @@ package final class Workflow {
             )
         }
         firstOpen = min(firstOpen, index)
+        addedCount += 1
         presentCount &+= UInt64(entry.weight)
         size = max(size, entry.place.size)
         created = min(created, entry.original.created)

@@ -159,7 +159,7 @@ final class WorkflowAdmission {
             addition.add(step: place.step)
         }
         if addition.position == count {
-            try check(addition, to: workflow, named: request.name.name, after: count, in: queue)
+            try check(addition, to: workflow, named: request.name, after: count, in: queue)
         }
         let next: Sequence = groups.withTopic(slot) { $0.admittedNextSequence }
         place.birth = workflow?.birth ?? Sequence(next.rawValue &+ UInt64(addition.position))
@@ -178,10 +178,11 @@ final class WorkflowAdmission {
     private func check(
         _ addition: Addition,
         to workflow: Workflow?,
-        named name: ByteString,
+        named fullName: Workflow.Name,
         after count: Int,
         in queue: JobDependencies.Queue
     ) throws(PublishRefusal) {
+        let name: ByteString = fullName.name
         if workflow?.canceledStep != nil {
             throw PublishRefusal(
                 .stepClosed,
@@ -203,7 +204,7 @@ final class WorkflowAdmission {
         let costs: (job: Int, step: Int, workflow: Int) = WorkflowTable.costs
         let bytes: Int =
             (count + Int(addition.count)) * costs.job + newSteps * costs.step + costs.workflow
-        guard dependencies.hasMemory(bytes, for: queue) else {
+        guard dependencies.hasMemory(bytes, forKey: fullName.key, in: queue) else {
             throw PublishRefusal(.workflowsFull)
         }
     }

@@ -9,6 +9,8 @@ import WiberTopic
 ///
 /// It keeps no position, so a new leader goes on with whatever is still blocked.
 package final class WorkflowRunner: TopicComponent {
+    private typealias Turn = (workflow: Workflow, moves: [WorkflowTable.Move])
+
     /// The number of jobs that one workflow moves before the next one has its turn.
     private static let turnMax: Int = 256
     /// The number of jobs whose messages are loaded together.
@@ -42,7 +44,7 @@ package final class WorkflowRunner: TopicComponent {
         guard groups[slot].isLeader, dependencies.isInUse(slot),
             let queue = dependencies.loaded(slot),
             !queue.successors.isEmpty || !queue.unwritten.isEmpty || !queue.discarded.isEmpty
-                || queue.table.changedCount > 0
+                || queue.table.changedCount > 0 || !queue.loading.workflows.isEmpty
         else { return }
         groups.markDirty(slot)
     }
@@ -58,7 +60,9 @@ package final class WorkflowRunner: TopicComponent {
         }
         if !queue.released.isEmpty { advance(\.released, of: queue, slot) }
         if !queue.successors.isEmpty { advance(\.successors, of: queue, slot) }
-        while queue.table.changedCount > 0, advanceWorkflows(in: queue.table, slot) {
+        while queue.table.changedCount > 0 || !queue.loading.workflows.isEmpty,
+            advanceWorkflows(of: queue, slot)
+        {
             guard !shard.work.isExhausted else { return groups.markDirty(slot) }
         }
     }
@@ -66,32 +70,58 @@ package final class WorkflowRunner: TopicComponent {
     // MARK: Workflows
 
     /// Gives the next changed workflows a turn, and returns `false` if a move must wait.
-    private func advanceWorkflows(in table: WorkflowTable, _ slot: GroupSlot) -> Bool {
-        var moves: [WorkflowTable.Move] = []
-        var busy: [Workflow] = []
-        for _ in 0..<min(table.changedCount, Self.roundMax) where moves.count < Self.roundMax {
-            guard let workflow = table.takeChanged() else { break }
-            shard.work.charge(steps: 2)
-            let due: [WorkflowTable.Move] = table.moves(of: workflow, limit: Self.turnMax)
-            if !due.isEmpty { busy.append(workflow) }
-            moves += due
+    ///
+    /// The workflows that wait for their messages go first next time. Later ones would replace those
+    /// messages in the cache.
+    private func advanceWorkflows(of queue: JobDependencies.Queue, _ slot: GroupSlot) -> Bool {
+        if let awaited = queue.loading.message, isLive(awaited, slot),
+            recent.message(awaited, slot) == nil
+        {
+            return false
         }
-        guard !moves.isEmpty else { return true }
-        for workflow in busy { table.didChange(workflow) }
+        let turns: [Turn] = takeTurns(of: queue)
+        guard !turns.isEmpty else { return true }
         let mayMove: Bool = mover.mayWrite(slot)
+        if mayMove { recent.prefetch(turns.flatMap { $0.moves.lazy.map(\.sequence) }, slot) }
         var (canceled, isComplete): ([Sequence], Bool) = ([], true)
-        if mayMove { recent.prefetch(moves.lazy.map(\.sequence), slot) }
-        for move in moves {
-            switch move {
-            case .cancel(let sequence): canceled.append(sequence)
-            case .unblock(let sequence, let lower):
-                isComplete =
-                    isComplete && mayMove && mover.unblock(sequence, after: lower, slot) == .moved
+        for (workflow, moves) in turns {
+            let waiting: WorkflowTable.Move? = moves.first { move in
+                guard case .unblock(let sequence, let lower) = move else {
+                    canceled.append(move.sequence)
+                    return false
+                }
+                return !mayMove || mover.unblock(sequence, after: lower, slot) != .moved
+            }
+            if waiting != nil { isComplete = false }
+            if let waiting, mayMove {
+                queue.loading.workflows.append(workflow)
+                queue.loading.message = waiting.sequence
+            } else {
+                queue.table.didChange(workflow)
             }
         }
         if !canceled.isEmpty, !cancel(canceled, slot) { isComplete = false }
         if !isComplete { groups.retryLater(slot) }
         return isComplete
+    }
+
+    /// Returns the next workflows that have moves.
+    private func takeTurns(of queue: JobDependencies.Queue) -> [Turn] {
+        var resumed: ArraySlice<Workflow> = queue.loading.workflows[...]
+        queue.loading = ([], nil)
+        var (turns, moveCount): ([Turn], Int) = ([], 0)
+        // A workflow that has waited can be among the changed ones too.
+        let isResuming: Bool = !resumed.isEmpty
+        for _ in 0..<Self.roundMax where isResuming || moveCount < Self.roundMax {
+            guard let workflow = isResuming ? resumed.popFirst() : queue.table.takeChanged() else {
+                break
+            }
+            shard.work.charge(steps: 2)
+            let moves: [WorkflowTable.Move] = queue.table.moves(of: workflow, limit: Self.turnMax)
+            if !moves.isEmpty { turns.append((workflow, moves)) }
+            moveCount += moves.count
+        }
+        return turns
     }
 
     /// Ends some jobs in order, and returns `false` if any of them must wait.

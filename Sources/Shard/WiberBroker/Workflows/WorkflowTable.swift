@@ -35,11 +35,12 @@ package final class WorkflowTable {
     package private(set) var unfinishedCount: Int = 0
 
     private let digester: Digester
-    private var members: [Sequence: Member] = [:]
+    private var members: SequenceMap<Member> = SequenceMap()
     private var workflows: [Sequence: Workflow] = [:]
     /// The newest workflow with each name.
     private var named: [Workflow.Name: Workflow] = [:]
     private var births: SequenceList = SequenceList()
+    private var keys: [[UInt8]: Workflow.KeyMemory] = [:]
     private var stepCount: Int = 0
     private var changed: RingBuffer<Workflow> = RingBuffer()
     private var ended: Heap<Ended> = Heap()
@@ -54,6 +55,9 @@ package final class WorkflowTable {
         members.count * Self.costs.job + stepCount * Self.costs.step
             + workflows.count * Self.costs.workflow
     }
+
+    /// Returns the estimated memory for the workflows of one key, in bytes.
+    func byteCount(ofKey key: [UInt8]) -> Int { keys[key]?.byteCount ?? 0 }
 
     package subscript(name: Workflow.Name) -> Workflow? { named[name] }
 
@@ -75,9 +79,10 @@ package final class WorkflowTable {
         let workflow: Workflow = workflows[entry.place.birth] ?? addWorkflow(of: entry)
         let digest: Digest128? =
             entry.givenID.isEmpty ? nil : entry.givenID.withUnsafeBytes(digester)
-        stepCount -= workflow.steps.count
+        let (steps, bytes): (Int, Int) = (workflow.steps.count, workflow.byteCount)
         let step: Workflow.Step = workflow.add(entry, digest: digest)
-        stepCount += workflow.steps.count
+        stepCount += workflow.steps.count - steps
+        workflow.keyMemory.byteCount += workflow.byteCount - bytes
         let member = Member(
             step: step,
             stage: entry.stage,
@@ -89,17 +94,17 @@ package final class WorkflowTable {
 
     /// Replaces a job's message, or returns `false` if the table lacks the old one.
     ///
-    /// The new message has a `form`, unless it is ready or has a `record`.
+    /// The new message has a `form`, unless it is ready or is the record of an `end`.
     func move(
         _ old: Sequence,
         to new: Sequence,
         form: JobForm?,
-        record: JobRecord?,
+        end: (way: JobRecord.End, time: Timestamp)?,
         length: Int
     ) -> Bool {
         guard let before = remove(old) else { return false }
         let stage: WorkflowStage =
-            record.map { WorkflowStage($0.end) }
+            end.map { WorkflowStage($0.way) }
             ?? WorkflowStage(form: form, runsAlways: before.runsAlways)
         before.workflow.count(1, stage, in: before.step)
         let member = Member(
@@ -108,7 +113,7 @@ package final class WorkflowTable {
             runsAlways: before.runsAlways,
             length: UInt32(clamping: length)
         )
-        insert(member, at: new, finished: record?.finished)
+        insert(member, at: new, finished: end?.time)
         return true
     }
 
@@ -148,7 +153,10 @@ package final class WorkflowTable {
 
     private func addWorkflow(of entry: WorkflowEntry) -> Workflow {
         let name = Workflow.Name(key: entry.key, name: entry.place.name)
-        let workflow = Workflow(name, birth: entry.place.birth)
+        let memory: Workflow.KeyMemory = keys[entry.key] ?? Workflow.KeyMemory()
+        if memory.byteCount == 0 { keys[entry.key] = memory }
+        let workflow = Workflow(name, birth: entry.place.birth, memory)
+        memory.byteCount += workflow.byteCount
         workflows[workflow.birth] = workflow
         births.append(workflow.birth)
         if named[name]?.birth ?? .zero <= workflow.birth { named[name] = workflow }
@@ -157,7 +165,7 @@ package final class WorkflowTable {
 
     private func insert(_ member: Member, at sequence: Sequence, finished: Timestamp?) {
         let (workflow, step): (Workflow, Workflow.Step) = (member.workflow, member.step)
-        members[sequence] = member
+        members.insert(member, for: sequence)
         if let finished {
             step.records.append(sequence)
             workflow.didEndJob(at: finished)
@@ -175,7 +183,7 @@ package final class WorkflowTable {
     }
 
     private func remove(_ sequence: Sequence) -> Member? {
-        guard let member = members.removeValue(forKey: sequence) else { return nil }
+        guard let member = members.remove(sequence) else { return nil }
         member.workflow.count(-1, member.stage, in: member.step)
         if member.stage.isFinished {
             member.step.records.didRemove { members[$0] != nil }
@@ -223,12 +231,14 @@ package final class WorkflowTable {
         if named[workflow.name] === workflow { named[workflow.name] = nil }
         births.didRemove { workflows[$0] != nil }
         stepCount -= workflow.steps.count
+        workflow.keyMemory.byteCount -= workflow.byteCount
+        if workflow.keyMemory.byteCount == 0 { keys[workflow.name.key] = nil }
         setStuck(false, workflow)
     }
 
     /// Forgets a record of a hidden workflow, and returns its size in bytes.
     func forget(record sequence: Sequence) -> UInt32? {
-        members.removeValue(forKey: sequence)?.length
+        members.remove(sequence)?.length
     }
 
     // MARK: Queries

@@ -32,16 +32,18 @@ public struct EndedJob: Sendable {
         }
     }
 
-    /// A record in the open chunk.
+    /// The record of a workflow's job in the open chunk.
     public struct StoredRecord {
-        /// The record.
-        public let record: JobRecord
-        /// The sequence of its message.
+        /// The position of the job among those that were replaced.
+        public let jobIndex: Int
+        /// The way in which the job has ended.
+        public let end: JobRecord.End
+        /// The time of that end.
+        public let time: Timestamp
+        /// The sequence of the record's message.
         public let sequence: Sequence
         /// The size of its encoded body, in bytes.
         public let length: UInt32
-        /// The sequence of the job that it has replaced.
-        public let job: Sequence
     }
 
     /// The number of jobs whose removals and remnants are certain to fit one chunk.
@@ -154,11 +156,11 @@ public struct EndedJob: Sendable {
         result?.releases = releases
     }
 
-    /// The job's place in its workflow, if it has one.
-    public var place: WorkflowPlace? { records.isEmpty ? nil : records[0].place }
+    /// Whether the job is part of a workflow.
+    public var isOfWorkflow: Bool { !records.isEmpty && records[0].origin != nil }
 
     /// Whether the job's end cancels the later steps of its workflow.
-    public var cancelsSteps: Bool { place != nil && records[0].end == .canceled }
+    public var cancelsSteps: Bool { isOfWorkflow && records[0].end == .canceled }
 
     /// An upper bound on the size of the result and the records, in bytes.
     public var keptLengthMax: Int { records.reduce(result?.lengthMax ?? 0) { $0 + $1.lengthMax } }
@@ -173,14 +175,21 @@ public struct EndedJob: Sendable {
     public mutating func skip() { for index in records.indices { records[index].end = .skipped } }
 
     /// Returns one of the ``records`` as it is stored for an end at `time`.
-    public func complete(_ given: JobRecord, at time: Timestamp) -> JobRecord {
-        var record: JobRecord = given
+    ///
+    /// `size` gives the present size of the job's workflow, by which a later leader finds gaps.
+    public func record(at index: Int, time: Timestamp, size: (WorkflowPlace) -> UInt64) -> JobRecord
+    {
+        var record: JobRecord = records[index]
         record.finished = time
         record.runTime = runTime
         record.attempts = summary.attempts ?? 0
         record.releases = result?.releases ?? 0
         record.hasResult = summary.hasResult
-        if record.place != nil { record.value = result?.value }
+        if var place = record.place {
+            place.size = max(place.size, size(place))
+            record.purpose = .workflow(place)
+            record.value = result?.value
+        }
         return record
     }
 
@@ -202,12 +211,13 @@ public struct EndedJob: Sendable {
     ///
     /// - Precondition: The open chunk is empty. There is one job, or there are at most ``countMax``
     ///   whose results and records have at most ``resultBytesMax``.
-    /// - Returns: The records that were stored.
+    /// - Returns: The records of workflows, which have the sizes that `size` gives.
     @discardableResult
     public static func replace(
         _ jobs: ArraySlice<EndedJob>,
         in topic: inout TopicState,
-        wall: Timestamp
+        wall: Timestamp,
+        size: (WorkflowPlace) -> UInt64 = { $0.size }
     ) -> [StoredRecord] {
         invariant(topic.isBuilderEmpty, "remnants beside open messages")
         invariant(jobs.count <= countMax, "\(jobs.count) remnants in one chunk")
@@ -225,35 +235,45 @@ public struct EndedJob: Sendable {
             jobs[index].replace(in: &topic, wall: wall, remnants: &remnants)
             if !jobs[index].records.isEmpty { ending.append(index) }
         }
-        for index in ending { jobs[index].addRecords(to: &topic, wall: wall, stored: &stored) }
+        for index in ending {
+            let record = jobs[index].addRecords(to: &topic, wall: wall, size: size, jobIndex: index)
+            if let record { stored.append(record) }
+        }
         // In this order, the remnants of all jobs without results share one range of removals.
         for row in remnants { topic.removals.addRolledUp(row) }
         topic.subjects.index?.goneFromWithin()
         return stored
     }
 
+    /// Stores the job's records, and returns that of its workflow, if it has one.
     private func addRecords(
         to topic: inout TopicState,
         wall: Timestamp,
-        stored: inout [StoredRecord]
-    ) {
+        size: (WorkflowPlace) -> UInt64,
+        jobIndex: Int
+    ) -> StoredRecord? {
         var conditions = PublishConditions()
         conditions.isExempt = true
-        for given in records {
-            let record: JobRecord = complete(given, at: topic.openChunk.nextTime(at: wall))
-            record.withBody { body in
-                let admission = topic.admit(body, digest: nil, wall: wall, conditions: conditions)
-                guard case .accepted(let new, _) = admission else { return }
-                stored.append(
-                    StoredRecord(
-                        record: record,
-                        sequence: new,
-                        length: UInt32(body.encodedLength),
-                        job: sequence
+        var stored: StoredRecord?
+        for index in records.indices {
+            let time: Timestamp = topic.openChunk.nextTime(at: wall)
+            let (admission, length): (Admission, Int) = record(at: index, time: time, size: size)
+                .withBody {
+                    (
+                        topic.admit($0, digest: nil, wall: wall, conditions: conditions),
+                        $0.encodedLength
                     )
-                )
-            }
+                }
+            guard index == 0, isOfWorkflow, case .accepted(let new, _) = admission else { continue }
+            stored = StoredRecord(
+                jobIndex: jobIndex,
+                end: records[0].end,
+                time: time,
+                sequence: new,
+                length: UInt32(length)
+            )
         }
+        return stored
     }
 
     private func replace(

@@ -31,6 +31,26 @@ extension EndToEnd {
             try expect("job ls later --json", prints: #"{"jobs":[{"id":"b","state":"waiting""#)
         }
 
+        @Test func `a file adds all of its jobs or none, and a job can be replaced`() throws {
+            try cluster.succeed(
+                #"""
+                wiber queue add shop --key subject:2
+                printf '{"id":"a","step":1}\n\n{"step":2}\n{"step":3}\n' > good.jsonl
+                printf '{"step":1}\n\n{"step":2,"delay":"soon"}\n' > bad.jsonl
+                """#
+            )
+            let add = "job add shop --key acme.com --workflow w"
+            let refused = try cluster.shell("wiber \(add) --from bad.jsonl")
+            #expect(!refused.isSuccess && refused.output.contains("Line 3: "), "\(refused.output)")
+            try expect("\(add) --from good.jsonl", prints: "Added 3 jobs to queue shop.")
+            try expect("\(add) --from - --json < good.jsonl", prints: #""added":0,"duplicates":3"#)
+            try expect("\(add) x --step 4", prints: "Stored job")
+            try expect("\(add) x --step 4", prints: "Duplicate")
+            try expect("job info shop a --key acme.com --json", prints: #""state":"waiting""#)
+            try expect("job add shop 1 --key k --replace r", prints: "Stored job r in")
+            try expect("job add shop 2 --key k --replace r", prints: "Replaced job r in")
+        }
+
         @Test func `an operator finds, retries and cancels jobs, and manages a key`() throws {
             try expect(
                 "queue add mail --key subject:2 --attempts 1 --ack-wait 1h",

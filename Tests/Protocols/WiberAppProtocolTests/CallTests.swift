@@ -31,6 +31,7 @@ struct CallTests {
         ("GET /v1/topics/t/events?subjct=a", 400), ("GET /v1/topics/t/events?from=1&from=2", 400),
         ("POST /v1/publish/a%2", 400), ("POST /v1/publish/a?access_token=x", 400),
         ("GET /v1/queues/q/jobs/a/cancel", 405), ("GET /v1/queues/q/jobs/a?key=b&key=c", 400),
+        ("GET /v1/queues/q/workflows/a/cancel", 405), ("GET /v1/queues/q/jobs", 405),
         ("GET /v1/queues/q/jobs/a/erase", 405), ("POST /v1/queues/q/jobs/a/cancel?state=dead", 400),
     ])
     func `a request that fits no route is refused`(line: String, status: Int) throws {
@@ -42,6 +43,12 @@ struct CallTests {
         let fields = "idempotency-key: \"a\"\nwiber-delay: 1s\nCookie: x\nWiber-Header-Shop: 7\n"
         let lines = try MessageFields.lines(of: request("POST /", fields), isKey: false)
         #expect(lines[...].shown == "Nats-Msg-Id: a\r\nWiber-Delay: 1s\r\nShop: 7\r\n")
+    }
+
+    @Test func `a publish keeps baggage, and the headers of workflows`() throws {
+        let fields = "Baggage: a=1\nwiber-workflow: w\nwiber-step: 2\n"
+        let lines = try MessageFields.lines(of: request("POST /", fields), isKey: false)
+        #expect(lines[...].shown == "baggage: a=1\r\nWiber-Workflow: w\r\nWiber-Step: 2\r\n")
     }
 
     @Test(arguments: [

@@ -88,6 +88,9 @@ package struct Header: UTF8Text {
         sections.flatMap(\.headers).filter { $0.rules.isSuperset(of: rules) }
     }
 
+    /// The headers of a stored job that only the queue's leader has a use for.
+    package static let internalToQueues: [Header] = [.workflowPlace, .predecessor]
+
     /// The bytes of the name.
     package var utf8: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount)

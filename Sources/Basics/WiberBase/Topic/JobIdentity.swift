@@ -52,6 +52,40 @@ public struct JobIdentity: Hashable, Sendable {
             && (key.count > 1 || key.first != UInt8(ascii: "*") && key.first != UInt8(ascii: ">"))
     }
 
+    /// Returns the key that a user means with a text, or `nil` if no key can stand for it.
+    ///
+    /// A valid key stands for itself, so the key in a status works in the next request. Any other
+    /// text is escaped (docs/reference/job-ids.md#keys). A lone wildcard is refused, because a user
+    /// would take it for all keys.
+    public static func key(named text: some Collection<UInt8>) -> [UInt8]? {
+        if isValid(key: text) { return Array(text) }
+        let isWildcard: Bool = text.elementsEqual("*".utf8) || text.elementsEqual(">".utf8)
+        guard !isWildcard, text.allSatisfy({ $0 >= 0x20 }) else { return nil }
+        let key: [UInt8] = escaped(text)
+        return isValid(key: key) ? key : nil
+    }
+
+    /// The texts that ``key(named:)`` accepts, for an error message.
+    public static let keyRule: String =
+        "use 1 to \(keyLengthMax) bytes without control characters, and not only a wildcard."
+
+    /// Writes each dot, space, wildcard and tilde as a tilde and two hexadecimal digits.
+    public static func escaped(_ text: some Collection<UInt8>) -> [UInt8] {
+        var key: [UInt8] = []
+        key.reserveCapacity(text.count + 8)
+        for byte in text {
+            switch Unicode.Scalar(byte) {
+            case " ": key.appendLiteral("~20")
+            case "*": key.appendLiteral("~2A")
+            case ".": key.appendLiteral("~2E")
+            case ">": key.appendLiteral("~3E")
+            case "~": key.appendLiteral("~7E")
+            case _: key.append(byte)
+            }
+        }
+        return key
+    }
+
     /// Whether the server has chosen the ID, so that no other job can have it.
     public var isGenerated: Bool { id.first == UInt8(ascii: "@") }
 

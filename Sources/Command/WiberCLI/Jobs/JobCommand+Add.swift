@@ -1,6 +1,7 @@
 import ArgumentParser
 import WiberBase
 import WiberClient
+import WiberJetStream
 import WiberManagementAPI
 import WiberNodeClient
 import WiberOperations
@@ -15,11 +16,20 @@ extension JobCommand {
                 queue `mail`, the key acme gives `mail.acme`. Without a payload or --file, each \
                 non-empty line of standard input is one job.
 
+                With --from, each line is a job in JSON, with the fields subject, key, kind, id, \
+                unique_id, replace_id, payload, text, payload_base64, headers, workflow, step, \
+                always, delay, expires, priority and max_attempts. The command adds up to 1,000 \
+                jobs, all or none. The other options are then the defaults for all lines, and --id \
+                makes the command safe to repeat.
+
                 Examples:
                   wiber job add reports "monthly"
                   wiber job add mail "Ada" --key acme --id welcome-42
                   wiber job add sync "user 7" --unique-id user-7
                   wiber job add mail --file mail.json --subject mail.acme.invoice --delay 2h
+                  wiber job add sync "user 7" --replace user-7 --delay 30s
+                  wiber job add shop "17" --key acme --workflow order-17 --step 1
+                  wiber job add shop --key acme --workflow order-17 --from order.jsonl
                 """,
             aliases: ["create", "new"]
         )
@@ -34,6 +44,14 @@ extension JobCommand {
             completion: .file()
         )
         var file: String?
+        @Option(
+            help: ArgumentHelp(
+                "Add all jobs in a file of JSON lines, or in standard input (-), or else none.",
+                valueName: "path"
+            ),
+            completion: .file()
+        )
+        var from: String?
         @Option(help: "The job's key, if the queue has keys.") var key: String?
         @Option(
             help: """
@@ -50,6 +68,28 @@ extension JobCommand {
             )
         )
         var uniqueID: ProtocolToken?
+        @Option(
+            help: ArgumentHelp(
+                "Set the job's ID, and replace the unfinished job that has it.",
+                valueName: "id"
+            )
+        )
+        var replace: ProtocolToken?
+        @Option(help: ArgumentHelp("Add the job to this workflow.", valueName: "name"))
+        var workflow: String?
+        @Option(
+            help: ArgumentHelp(
+                "Let the job wait until the lower steps of its workflow are done.",
+                valueName: "n"
+            )
+        )
+        var step: UInt64?
+        @Flag(help: "Run the job also if a lower step is stuck or canceled.")
+        var always: Bool = false
+        @Option(
+            help: ArgumentHelp("Limit the job's attempts, in place of its queue.", valueName: "n")
+        )
+        var maxAttempts: UInt64?
         @Option(help: "Use this subject of the queue, which includes the key.")
         var subject: ProtocolToken?
         @Option(
@@ -79,27 +119,90 @@ extension JobCommand {
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
-            guard id == nil || payload != nil || file != nil else {
-                throw ValidationError("--id identifies one job. Pass a payload or --file.")
+            let isOne: Bool = payload != nil || file != nil
+            let steps: ClosedRange<UInt32> = WorkflowPlace.steps
+            let rules: [(holds: Bool, problem: String)] = [
+                (from == nil || !isOne, "Use only one of a payload, --file and --from."),
+                (from == nil || !message.templates, "--templates cannot be used with --from."),
+                (
+                    id == nil || isOne || from != nil,
+                    "--id identifies one job. Pass a payload or --file."
+                ),
+                (
+                    uniqueID == nil || isOne,
+                    "--unique-id identifies one job. Pass a payload or --file."
+                ),
+                (
+                    replace == nil || isOne,
+                    "--replace identifies one job. Pass a payload or --file."
+                ),
+                (
+                    replace == nil || uniqueID == nil,
+                    "Use either --unique-id or --replace, not both."
+                ),
+                (
+                    workflow.map { WorkflowPlace.isValid(name: $0.utf8) } != false,
+                    "--workflow needs a name of 1 to \(WorkflowPlace.nameLengthMax) bytes, without"
+                        + " control characters or blanks at its ends."
+                ),
+                (
+                    step.map { steps.contains(UInt32(clamping: $0)) } != false,
+                    "--step must be from 1 to \(steps.upperBound)."
+                ),
+                (maxAttempts != 0, "--max-attempts must be at least 1."),
+            ]
+            if let broken = rules.first(where: { !$0.holds }) {
+                throw ValidationError(broken.problem)
             }
-            guard uniqueID == nil || payload != nil || file != nil else {
-                throw ValidationError("--unique-id identifies one job. Pass a payload or --file.")
-            }
-            guard expires == nil || message.headers[Header.expires.description] == nil else {
-                throw ValidationError(
-                    "Use either --expires or the \(Header.expires) header, not both."
-                )
+            for (option, header, _) in optionHeaders where message.headers["\(header)"] != nil {
+                throw ValidationError("Use either \(option) or the \(header) header, not both.")
             }
             // The real subject is known only once the queue's settings are.
-            try publication(to: "job").validate()
+            if from == nil { try publication(to: "job").validate() }
         }
 
         func run() async throws {
+            if let from {
+                return try await client.guarded {
+                    let file = try JobFile(path: from, bytes: PayloadFile.read(from), defaults())
+                    try await file.add(to: findQueue(), requestID: id?.text, client)
+                }
+            }
             var target = ""
             try client.guarded {
                 target = try findQueue().subjectOfJob(key: key, given: subject?.text)
             }
             try await publication(to: target).run()
+        }
+
+        /// The given options that `wiber pub` has only as headers.
+        private var optionHeaders: [(option: String, header: Header, value: String)] {
+            let all: [(String, Header, String?)] = [
+                ("--expires", .expires, expires?.text), ("--replace", .replaceID, replace?.text),
+                ("--workflow", .workflow, workflow), ("--step", .step, step?.description),
+                ("--always", .always, always ? "true" : nil),
+                ("--max-attempts", .attemptsMax, maxAttempts?.description),
+            ]
+            return all.compactMap { option, header, value in value.map { (option, header, $0) } }
+        }
+
+        /// Returns the options as the defaults for the lines of a file.
+        private func defaults() -> SubmittedJob {
+            var job: SubmittedJob = SubmittedJob()
+            job.subject = subject.map { ByteString($0.text) }
+            job.key = key.map { ByteString($0) }
+            job.workflow = workflow.map { ByteString($0) }
+            job.step = step
+            job.runsAlways = always ? true : nil
+            job.delay = delay.map { ByteString($0.text) }
+            job.expires = expires.map { ByteString($0.text) }
+            job.priority = priority.map { ByteString($0.rawValue) }
+            job.attemptsMax = maxAttempts
+            for field in message.headers {
+                let values: [String] = message.headers.values(for: field.name)
+                job.headers[ByteString(field.name)] = ByteString(values.joined(separator: ","))
+            }
+            return job
         }
 
         private func findQueue() throws -> TopicReport {
@@ -123,10 +226,9 @@ extension JobCommand {
             command.delay = delay
             command.priority = priority
             command.message = message
-            let deadline = expires.flatMap {
-                HeaderArgument(argument: "\(Header.expires):\($0.text)")
+            command.message.header += optionHeaders.compactMap {
+                HeaderArgument(argument: "\($0.header):\($0.value)")
             }
-            if let deadline { command.message.header.append(deadline) }
             command.client = client
             return command
         }

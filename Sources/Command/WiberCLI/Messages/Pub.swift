@@ -6,6 +6,7 @@ import WiberClient
 import WiberConfig
 import WiberJetStream
 import WiberManagementAPI
+import WiberNIO
 import WiberNodeClient
 import WiberOperations
 import WiberTerminal
@@ -176,6 +177,7 @@ struct Pub: AsyncParsableCommand {
             report.isJobDelayed = delaysJob(in: found?.queue)
             report.messageID = headers[Header.id.description].flatMap { $0.isEmpty ? nil : $0 }
             report.uniqueID = headers[Header.uniqueID.description]
+            report.replaceID = headers[Header.replaceID.description]
             // The replies of the text protocol lack a job's UUID.
             report.usesUUIDs = found?.queue?.ids == "uuid"
             if report.usesUUIDs || !fitsTextProtocol(body) {
@@ -288,7 +290,13 @@ struct Pub: AsyncParsableCommand {
         _ report: PublishReport
     ) async throws {
         var report = report
+        var index: Int = 0
         try await forEachPayload(body) { payload in
+            var headers: Headers = headers
+            if let id = workflowID(of: payload, at: index) {
+                (headers[Header.id.description], report.messageID) = (id, id)
+            }
+            index += 1
             do {
                 let stored = try await server.storeOnce(
                     topic.text,
@@ -297,6 +305,7 @@ struct Pub: AsyncParsableCommand {
                     in: report.topic
                 )
                 if report.usesUUIDs { report.uuid = stored.jobID }
+                report.isReplacement = stored.isReplacement
                 if headers[Delay.header] == nil {
                     report.topic = stored.topic
                     report.stored(stored.sequence, isDuplicate: stored.isDuplicate)
@@ -307,6 +316,17 @@ struct Pub: AsyncParsableCommand {
                 throw ClientError.undecided(topic: topic.text, cause: error.message)
             }
         }
+    }
+
+    /// Returns the ID that a workflow's job gets if it has none, so that a repeat adds nothing.
+    private func workflowID(of payload: [UInt8], at index: Int) -> String? {
+        let headers: Headers = headers
+        guard headers[Header.workflow.description] != nil, headers[Header.id.description] == nil
+        else { return nil }
+        let lines: [String] = [topic.text] + headers.map { "\($0.name):\($0.value)" } + ["", ""]
+        let content: [UInt8] = Array(lines.joined(separator: "\n").utf8) + payload
+        let request: [UInt8] = JobSubmission.requestID(content.withUnsafeBytes(sha256Digester))
+        return JobSubmission.id(at: index, of: request).text
     }
 
     /// Returns the number of messages, once the server has all of them.

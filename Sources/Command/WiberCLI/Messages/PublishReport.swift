@@ -9,7 +9,7 @@ struct PublishReport {
         var created = false
         var sequence, id: UInt64?
         var jobId: String?
-        var duplicate: Bool?
+        var duplicate, replaced: Bool?
         var stored: Int?
         var lastSequence: UInt64?
     }
@@ -25,6 +25,10 @@ struct PublishReport {
     var messageID: String?
     /// The value of `Wiber-Unique-Id`, which takes precedence as a job's ID.
     var uniqueID: String?
+    /// The value of `Wiber-Replace-Id`, which does so too.
+    var replaceID: String?
+    /// Whether the last job has taken the place of another.
+    var isReplacement: Bool = false
     /// Whether the queue gives each job a UUID.
     var usesUUIDs = false
     /// The UUID in the last acknowledgement.
@@ -38,7 +42,7 @@ struct PublishReport {
 
     mutating func stored(_ sequence: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already stored" : "Stored"
-        let job = isQueue ? uuid ?? uniqueID ?? messageID ?? "@\(sequence)" : nil
+        let job = isQueue ? uuid ?? uniqueID ?? replaceID ?? messageID ?? "@\(sequence)" : nil
         print(
             job.map { isDuplicate ? duplicate($0) : added($0) }
                 ?? "\(outcome) in topic \(topic) with sequence \(sequence).",
@@ -48,7 +52,7 @@ struct PublishReport {
 
     mutating func delayed(id: UInt64, isDuplicate: Bool) {
         let outcome = isDuplicate ? "Duplicate: already delayed" : "Delayed"
-        let job = isQueue ? uuid ?? uniqueID ?? messageID ?? "@\(id)" : nil
+        let job = isQueue ? uuid ?? uniqueID ?? replaceID ?? messageID ?? "@\(id)" : nil
         print(
             job.map { isDuplicate ? duplicate($0) : added($0) }
                 ?? "\(outcome) for topic \(topic) with ID \(id).",
@@ -58,7 +62,9 @@ struct PublishReport {
 
     private var jobOutcome: String { isJobDelayed ? "Delayed" : "Stored" }
 
-    private func added(_ job: String) -> String { "\(jobOutcome) job \(job) in queue \(topic)." }
+    private func added(_ job: String) -> String {
+        "\(isReplacement ? "Replaced" : jobOutcome) job \(job) in queue \(topic)."
+    }
 
     /// The first job may be canceled or dead, so the text must not suggest that it will run.
     private func duplicate(_ job: String) -> String {
@@ -67,7 +73,7 @@ struct PublishReport {
             return "\(start) remembers that ID from job \(job). For a new job, use a new ID."
         }
         guard uniqueID != nil else {
-            return "\(start) remembers the ID \(job). For a new job, use a new ID."
+            return "\(start) remembers the ID \(messageID ?? job). For a new job, use a new ID."
         }
         let other = messageID.map { ", or remembers the message ID \($0)" } ?? ""
         return "\(start) has an unfinished job with the ID \(job)\(other)."
@@ -97,6 +103,7 @@ struct PublishReport {
             var output = output
             output.topic = topic
             output.created = isNew
+            if isReplacement { output.replaced = true }
             Terminal.printJSON(output)
         }
         isNew = false

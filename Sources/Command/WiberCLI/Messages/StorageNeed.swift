@@ -16,6 +16,10 @@ enum StorageNeed: Comparable {
         .mqttCorrelationData, .mqttUserProperty, .httpOwn, .noMasking,
     ]
 
+    private static let ofJobs: [Header] = [
+        .uniqueID, .replaceID, .expires, .attemptsMax, .workflow, .step, .always,
+    ]
+
     /// Returns the strictest need among `headers`, with the name of the header that has it.
     static func strictest(of headers: Headers) -> (need: Self, header: String)? {
         headers.compactMap { field in Self(header: field.name).map { ($0, field.name) } }
@@ -29,7 +33,7 @@ enum StorageNeed: Comparable {
         guard Header.all().contains(where: { $0.writer == .client && matches($0) }),
             !Self.live.contains(where: matches)
         else { return nil }
-        if [Header.uniqueID, .expires].contains(where: matches) {
+        if Self.ofJobs.contains(where: matches) {
             self = .queue
         } else {
             self = matches(.wiberNames) ? .wiberTopic : .topic

@@ -1,9 +1,19 @@
+import WiberBase
 import WiberClient
 
 /// The program or the web application to which `wiber work` passes its jobs.
 protocol JobTarget: Sendable {
     /// Runs one job, and stops it if the task is cancelled.
     func perform(_ job: RunningJob) async -> TargetOutcome
+}
+
+extension RunningJob {
+    private static let hiddenNames: [String] = Header.internalToQueues.map(\.description)
+
+    /// The job's headers, without those that only its queue has a use for.
+    var visibleHeaders: Headers {
+        Headers(fields: headers.filter { !Self.hiddenNames.contains($0.name) })
+    }
 }
 
 /// The outcome of passing a job to a ``JobTarget``.

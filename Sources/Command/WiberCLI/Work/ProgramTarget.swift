@@ -114,7 +114,10 @@ struct ProgramTarget: JobTarget {
             "QUEUE": job.queue, "ID": job.id, "KEY": job.key ?? "", "SUBJECT": job.subject,
             "ATTEMPT": "\(job.attempt)",
         ]
-        for header in job.headers.reversed() {
+        fields["WORKFLOW"] = job.headers["\(Header.workflow)"] ?? ""
+        fields["STEP"] = job.headers["\(Header.step)"] ?? ""
+        fields["LOWER_STEPS"] = job.headers["\(Header.lowerSteps)"] ?? ""
+        for header in job.visibleHeaders.reversed() {
             let name = header.name.unicodeScalars.map(Character.init).map {
                 $0.isASCII && ($0.isLetter || $0.isNumber) ? $0.uppercased() : "_"
             }

@@ -15,8 +15,11 @@ struct WebTarget: JobTarget {
     private static let standardFields = [
         "content-type", "content-encoding", "traceparent", "tracestate", "baggage",
     ]
-    private static let factNames = [Header.httpQueue, .jobID, .httpJobKey, .httpSubject, .attempt]
+    private static let workflowNames: [String] = [Header.workflow, .step, .lowerSteps]
         .map { "\($0)" }
+    private static let factNames: [String] =
+        [Header.httpQueue, .jobID, .httpJobKey, .httpSubject, .attempt].map { "\($0)" }
+        + workflowNames
     /// The delay after a 429 without `Retry-After`.
     private static let standardDelay = Duration.seconds(2)
 
@@ -111,11 +114,13 @@ struct WebTarget: JobTarget {
     private func fields(for job: RunningJob) -> [Field] {
         let (payload, id, key) = (job.payload.bytes, job.id, job.key)
         var fields: [Field] = [("User-Agent", "wiber/" + Version.current)]
-        let facts = [job.queue, id, key, job.subject, String(job.attempt)]
+        let facts: [String?] =
+            [job.queue, id, key, job.subject, String(job.attempt)]
+            + Self.workflowNames.map { job.headers[$0] }
         for case (let name, let value?) in zip(Self.factNames, facts) {
             fields.append((name, WebEndpoint.Alphabet.visible.escape(value)))
         }
-        let own = Self.fields(from: job.headers)
+        let own = Self.fields(from: job.visibleHeaders)
         fields += own
         if !own.contains(where: { $0.name.isField("content-type") }) {
             let type = Self.isJSON(payload) ? "application/json" : "application/octet-stream"

@@ -20,7 +20,9 @@ struct WorkCommand: AsyncParsableCommand {
         discussion: """
             A program gets the payload as its input, and WIBER_JOB_ID, WIBER_JOB_KEY, \
             WIBER_JOB_QUEUE, WIBER_JOB_SUBJECT, WIBER_JOB_ATTEMPT and WIBER_JOB_HEADER_<NAME> in its \
-            environment. With exit status 0, the job is done and the output is its result. With 65, \
+            environment. The job of a workflow also has WIBER_JOB_WORKFLOW, WIBER_JOB_STEP and, if \
+            it runs always, WIBER_JOB_LOWER_STEPS. \
+            With exit status 0, the job is done and the output is its result. With 65, \
             the job is dead. Other failures are retried, with the end of the error output as their \
             error. The worker prints the error output, marked with the job.
 

@@ -37,7 +37,8 @@ public struct Call: Sendable {
                     continue
                 }
                 // A cancel with the wrong method must not succeed as the status of another ID.
-                let takesRest: Bool = index == pattern.count - 1 && route != .getJob
+                let takesRest: Bool =
+                    index == pattern.count - 1 && route != .getJob && route != .getWorkflow
                 let slash: Int? =
                     takesRest ? nil : ByteSearch.firstIndex(of: Self.slash, in: path, from: offset)
                 let place: Range<Int> = offset..<(slash ?? path.count)

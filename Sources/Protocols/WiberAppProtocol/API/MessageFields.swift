@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// Translates between the header fields of HTTP and the headers of a stored message.
 public enum MessageFields {
@@ -21,6 +21,7 @@ public enum MessageFields {
         Row(name: "Content-Encoding", meaning: "", isForKeys: true),
         Row(name: "traceparent", meaning: "", isForKeys: true),
         Row(name: "tracestate", meaning: "", isForKeys: true),
+        Row(name: "baggage", meaning: "", isForKeys: true),
     ]
 
     /// The fields on which the broker acts.
@@ -55,13 +56,48 @@ public enum MessageFields {
                 if let stored = try header(for: name, value, isKey: isKey) { append(stored, value) }
                 return
             }
-            // The IETF's draft puts the key in quotes, and most clients do not.
-            let id: UnsafeRawBufferPointer = value.unquoted ?? value
-            guard !id.isEmpty else { throw .malformed("\(idField) is empty. Give it an ID.") }
+            let id: UnsafeRawBufferPointer = try id(in: value)
             guard isKey else { return append(Header.id.utf8, id) }
             (Array(id) + scope(of: head)).withUnsafeBytes { append(Header.id.utf8, $0) }
         }
         return lines
+    }
+
+    /// Returns the `Idempotency-Key` of a request that adds many jobs, and the headers for each job.
+    ///
+    /// - Throws: A problem for a field that looks like an option, which belongs in the body.
+    public static func forJobs(
+        of head: RequestHead
+    ) throws(Problem) -> (id: [UInt8]?, headers: [ByteString: ByteString]) {
+        var found: (id: [UInt8]?, headers: [ByteString: ByteString]) = (nil, [:])
+        try head.forEachField { name, value throws(Problem) in
+            guard !name.isSpelling(of: idField) else {
+                found.id = Array(try id(in: value))
+                return
+            }
+            // These describe the request's JSON, and not the payloads in it.
+            guard !name.starts(withSpellingOf: "Content-") else { return }
+            guard !isReserved(name) || name.starts(withSpellingOf: Header.httpOwn.name) else {
+                throw .malformed(
+                    "This route does not support the header \(Array(name)[...].shown). Give the"
+                        + " option as a field of each job."
+                )
+            }
+            guard let stored = try header(for: name, value, isKey: false) else { return }
+            let key: ByteString = ByteString(bytes: stored)
+            let earlier: [UInt8] = found.headers[key].map { $0.utf8 + ",".utf8 } ?? []
+            found.headers[key] = ByteString(bytes: earlier + value)
+        }
+        return found
+    }
+
+    private static func id(
+        in value: UnsafeRawBufferPointer
+    ) throws(Problem) -> UnsafeRawBufferPointer {
+        // The IETF's draft puts the key in quotes, and most clients do not.
+        let id: UnsafeRawBufferPointer = value.unquoted ?? value
+        guard !id.isEmpty else { throw .malformed("\(idField) is empty. Give it an ID.") }
+        return id
     }
 
     /// Returns the name under which a message has a field of its request; `nil` if it has not.
@@ -125,7 +161,7 @@ public enum MessageFields {
     /// a field on which a client or a browser acts. A header without it has only its first value.
     public static func response(headers: [UInt8], payload: [UInt8]) -> Response {
         var response = Response(200, body: payload)
-        // One bit for each row, and then for each of the three headers that have none.
+        // One bit for each row, and then for each of the four headers that have none.
         var written: UInt64 = 0
         func addOnce(_ name: StaticString, _ value: UnsafeRawBufferPointer, bit: Int) {
             if written & 1 << bit == 0 { response.add(name, value) }
@@ -135,6 +171,7 @@ public enum MessageFields {
             NATSHeaders.forEachLine(in: block) { name, value in
                 if name.starts(withSpellingOf: Header.conditions.name) { return }
                 if name.isSpelling(of: Header.requestHash.name) { return }
+                if Header.internalToQueues.contains(where: { name.isText($0.name) }) { return }
                 if let index = row(named: name) {
                     addOnce(rows[index].name, value, bit: index)
                 } else if name.isSpelling(of: Header.id.name) {
@@ -143,6 +180,8 @@ public enum MessageFields {
                     addOnce(Header.jobID.name, value, bit: rows.count + 1)
                 } else if name.isText(Header.attempt.name) {
                     addOnce(Header.attempt.name, value, bit: rows.count + 2)
+                } else if name.isText(Header.lowerSteps.name) {
+                    addOnce(Header.lowerSteps.name, value, bit: rows.count + 3)
                 } else {
                     response.add(Header.httpOwn.name, escaping: name, value)
                 }

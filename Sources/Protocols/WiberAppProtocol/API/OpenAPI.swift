@@ -4,8 +4,9 @@ import WiberJSON
 /// Describes the routes in the format of OpenAPI 3.0.
 public enum OpenAPI {
     private static let duration = #"{"type":"string","pattern":"^[0-9]+(ms|s|m|h)?$"}"#
-    private static let text = #"{"type":"string"}"#
-    private static let count = #"{"type":"integer","minimum":0}"#
+    static let text = #"{"type":"string"}"#
+    static let count = #"{"type":"integer","minimum":0}"#
+    static let flag: String = #"{"type":"boolean"}"#
     private static let bytes = #"{"schema":{"type":"string","format":"binary"}}"#
 
     /// The statuses of the problems that any route but the description can answer with.
@@ -66,6 +67,7 @@ public enum OpenAPI {
     }
 
     private static func body(of route: Route) -> String {
+        guard route != .addJobs else { return #"{"required":true,\#(json("NewJobs"))}"# }
         let value = #"{"application/json":{"schema":{}}}"#
         let (meaning, content) =
             if route == .ack {
@@ -101,6 +103,14 @@ public enum OpenAPI {
         case .eraseJob: "Remove a job, and erase its payload and errors from the disks."
         case .cancelJobs: "Cancel the jobs that have a state, a key or both."
         case .retryJobs: "Make the jobs that have a state, a key or both due now."
+        case .addJobs: "Add up to 1,000 jobs or 8 MiB, all or none."
+        case .skipJob: "Let a workflow go on without a job that is not running."
+        case .listWorkflows: "List a page of a queue's workflows, oldest first."
+        case .getWorkflow: "Return a workflow's status. With a wait, wait while it is running."
+        case .getWorkflowResults: "List a page of a workflow's finished jobs, with their results."
+        case .retryWorkflow: "Send the dead jobs of a workflow back."
+        case .skipWorkflow: "Let a workflow go on without its dead and missing jobs."
+        case .cancelWorkflow: "Cancel the jobs of a workflow, apart from those that run always."
         case .pauseQueue: "Start no further jobs of a queue."
         case .resumeQueue: "End the pause of a queue."
         case .getQueueKeys: "Return the keys that have the most waiting jobs."
@@ -126,6 +136,7 @@ public enum OpenAPI {
             ("receipt", "path", "The receipt of a delivery.", text),
             ("queue", "path", "The queue's name.", name),
             ("id", "path", "The job's ID.", text),
+            ("name", "path", "The workflow's name.", text),
             ("bucket", "path", "The bucket's name.", name),
             ("key", "path", "The key, which may also contain / and =.", subject),
         ].filter { route.path.contains("{\($0.0)}") }
@@ -134,6 +145,10 @@ public enum OpenAPI {
             route == .publish || route == .putKey && $0.isForKeys
         }
         all += options.map { ("\($0.name)", "header", $0.meaning, text) }
+        if route == .addJobs {
+            let meaning: String = "The request's ID, from which the jobs without an ID get theirs."
+            all.append(("Idempotency-Key", "header", meaning, text))
+        }
         if route == .events {
             all.append(("Last-Event-ID", "header", "The ID after which to resume.", text))
         }
@@ -147,6 +162,11 @@ public enum OpenAPI {
     private static func describe(_ parameter: QueryParameter, of route: Route) -> Parameter {
         let (meaning, schema) =
             switch parameter {
+            case .state where route == .listWorkflows:
+                ("The state of the workflows. By default, all are listed.", workflowFilter)
+            case .from where route != .events: ("The `next` of the previous page.", count)
+            case .limit: ("The most entries of the page.", pageLimit)
+            case .step: ("The only step to list.", step)
             case .wait:
                 ("The longest wait, up to 2m. A pull's default is poll_wait, or 10s.", duration)
             case .max:
@@ -183,7 +203,7 @@ public enum OpenAPI {
             case .state:
                 (
                     "The state of the jobs. A retry takes only delayed, retrying and dead.",
-                    #"{"type":"string","enum":["delayed","waiting","running","retrying","dead"]}"#
+                    #"{"type":"string","enum":["blocked","delayed","waiting","running","retrying","dead"]}"#
                 )
             case .duration: ("The length of the pause. By default, it has no end.", duration)
             case .subject:
@@ -202,10 +222,15 @@ public enum OpenAPI {
 
     // MARK: Responses
 
+    private static func json(_ schema: String) -> String {
+        #""content":{"application/json":{"schema":\#(reference(to: schema))}}"#
+    }
+
+    static func reference(to schema: String) -> String {
+        ##"{"$ref":"#/components/schemas/\##(schema)"}"##
+    }
+
     private static func successes(of route: Route) -> [(Int, String)] {
-        func json(_ schema: String) -> String {
-            ##""content":{"application/json":{"schema":{"$ref":"#/components/schemas/\##(schema)"}}}"##
-        }
         func headers(_ names: any UTF8Text...) -> String {
             let fields = names.map { #""\#($0.description)":{"required":true,"schema":\#(text)}"# }
             return #""headers":{\#(fields.joined(separator: ","))}"#
@@ -232,10 +257,16 @@ public enum OpenAPI {
             return [(204, response("A majority has synced the change to disk."))]
         case .getJobPayload:
             return [(200, response("The payload.", headers(Header.httpSubject), content))]
-        case .cancelJobs, .retryJobs:
+        case .addJobs: return [(200, response("The queue has all jobs.", json("AddedJobs")))]
+        case .listWorkflows: return [(200, response("A page of workflows.", json("Workflows")))]
+        case .getWorkflow:
+            return [(200, response("The workflow. Its state may be unknown.", json("Workflow")))]
+        case .getWorkflowResults:
+            return [(200, response("A page of finished jobs.", json("WorkflowResults")))]
+        case .cancelJobs, .retryJobs, .retryWorkflow, .skipWorkflow, .cancelWorkflow:
             return [(200, response("The number of jobs that were changed.", json("JobChanges")))]
         case .getQueueKeys: return [(200, response("The largest backlogs.", json("QueueKeys")))]
-        case .getJob, .cancelJob, .retryJob, .rescheduleJob, .eraseJob:
+        case .getJob, .cancelJob, .retryJob, .rescheduleJob, .eraseJob, .skipJob:
             return [(200, response("The job afterwards. Its state may be unknown.", json("Job")))]
         case .events:
             let events = #""content":{"text/event-stream":{}}"#
@@ -254,17 +285,21 @@ public enum OpenAPI {
         }
     }
 
+    static func object(
+        _ required: KeyValuePairs<String, String>,
+        _ optional: KeyValuePairs<String, String> = [:],
+        isClosed: Bool = false
+    ) -> String {
+        let names = required.map { #""\#($0.key)""# }.joined(separator: ",")
+        let fields = (Array(required) + optional).map { #""\#($0.key)":\#($0.value)"# }
+        // OpenAPI 3.0 forbids an empty list of required fields.
+        let rules: String =
+            (required.isEmpty ? "" : #""required":[\#(names)],"#)
+            + (isClosed ? #""additionalProperties":false,"# : "")
+        return #"{"type":"object",\#(rules)"properties":{\#(fields.joined(separator: ","))}}"#
+    }
+
     private static func writeComponents(into json: inout JSONWriter) {
-        func object(
-            _ required: KeyValuePairs<String, String>,
-            _ optional: KeyValuePairs<String, String> = [:]
-        ) -> String {
-            let names = required.map { #""\#($0.key)""# }.joined(separator: ",")
-            let fields = (Array(required) + optional).map { #""\#($0.key)":\#($0.value)"# }
-            let properties = fields.joined(separator: ",")
-            return #"{"type":"object","required":[\#(names)],"properties":{\#(properties)}}"#
-        }
-        let flag = #"{"type":"boolean"}"#
         let lists = #"{"type":"object","additionalProperties":{"type":"array","items":\#(text)}}"#
         let delivery = object(
             [
@@ -273,7 +308,8 @@ public enum OpenAPI {
             ],
             [
                 "job_id": text, "attempt": count, "headers": lists, "headers_base64": text,
-                "data": text, "data_base64": text,
+                "data": text, "data_base64": text, "workflow": text, "step": count,
+                "lower_steps": text,
             ]
         )
         let job = object(
@@ -284,14 +320,18 @@ public enum OpenAPI {
                 "last_error": text, "error_dropped": flag, "removed": flag, "warning": text,
                 "releases": count, "created": text, "finished": text, "progress": "{}",
                 "result": "{}", "result_base64": text, "result_dropped": flag,
-                "queue_paused": flag,
+                "queue_paused": flag, "workflow": text, "step": count, "always": flag,
+                "skipped": flag, "blocked_by": text, "run_time": count,
             ]
         )
         let problem = object(["title": text, "status": count, "code": text, "detail": text])
         json.object("schemas") { json in
             let stored = object(
                 ["topic": text, "sequence": count, "duplicate": flag],
-                ["job_id": text, "delayed": flag, "value": text, "hlc": text, "lamport": text]
+                [
+                    "job_id": text, "delayed": flag, "replaced": flag, "value": text, "hlc": text,
+                    "lamport": text,
+                ]
             )
             json.raw("Stored", stored)
             json.raw("Delivery", delivery)
@@ -305,6 +345,7 @@ public enum OpenAPI {
             let key = object(["key": text, "waiting": count, "in_flight": count, "limit": text])
             let keys = #"{"type":"array","items":\#(key)}"#
             json.raw("QueueKeys", object(["keys": count, "largest": keys], ["overrides": keys]))
+            for (name, schema) in newJobSchemas + workflowSchemas { json.raw(name, schema) }
             json.raw("Revision", object(["revision": count]))
             json.raw("Problem", problem)
         }

@@ -18,6 +18,8 @@ public enum Route: String, CaseIterable, Sendable {
     case release
     /// Gives a delivery up.
     case terminate
+    /// Adds many jobs, all or none.
+    case addJobs
     /// Returns the status of a job.
     case getJob
     /// Returns the payload of a job.
@@ -34,6 +36,20 @@ public enum Route: String, CaseIterable, Sendable {
     case cancelJobs
     /// Makes the jobs that have a state, a key or both due now.
     case retryJobs
+    /// Lets a workflow go on without a job.
+    case skipJob
+    /// Lists the workflows of a queue.
+    case listWorkflows
+    /// Returns the status of a workflow.
+    case getWorkflow
+    /// Returns the finished jobs of a workflow.
+    case getWorkflowResults
+    /// Sends the dead jobs of a workflow back.
+    case retryWorkflow
+    /// Lets a workflow go on without its failed jobs.
+    case skipWorkflow
+    /// Cancels a workflow.
+    case cancelWorkflow
     /// Pauses a queue.
     case pauseQueue
     /// Resumes a queue.
@@ -58,9 +74,10 @@ public enum Route: String, CaseIterable, Sendable {
         switch self {
         case .publish, .next, .pull, .ack, .extend, .retry, .release, .terminate, .cancelJob,
             .retryJob, .rescheduleJob, .eraseJob, .cancelJobs, .retryJobs, .pauseQueue,
-            .resumeQueue:
+            .resumeQueue, .addJobs, .skipJob, .retryWorkflow, .skipWorkflow, .cancelWorkflow:
             .post
         case .getJob, .getJobPayload, .getQueueKeys, .events, .getKey, .describe: .get
+        case .listWorkflows, .getWorkflow, .getWorkflowResults: .get
         case .putKey: .put
         case .deleteKey: .delete
         }
@@ -78,6 +95,14 @@ public enum Route: String, CaseIterable, Sendable {
         case .getJobPayload: "/v1/queues/{queue}/jobs/{id}/payload"
         case .rescheduleJob: "/v1/queues/{queue}/jobs/{id}/reschedule"
         case .eraseJob: "/v1/queues/{queue}/jobs/{id}/erase"
+        case .addJobs: "/v1/queues/{queue}/jobs"
+        case .skipJob: "/v1/queues/{queue}/jobs/{id}/skip"
+        case .listWorkflows: "/v1/queues/{queue}/workflows"
+        case .getWorkflow: "/v1/queues/{queue}/workflows/{name}"
+        case .getWorkflowResults: "/v1/queues/{queue}/workflows/{name}/results"
+        case .retryWorkflow: "/v1/queues/{queue}/workflows/{name}/retry"
+        case .skipWorkflow: "/v1/queues/{queue}/workflows/{name}/skip"
+        case .cancelWorkflow: "/v1/queues/{queue}/workflows/{name}/cancel"
         case .cancelJobs: "/v1/queues/{queue}/cancel"
         case .retryJobs: "/v1/queues/{queue}/retry"
         case .pauseQueue: "/v1/queues/{queue}/pause"
@@ -102,17 +127,21 @@ public enum Route: String, CaseIterable, Sendable {
         case .getJobPayload, .cancelJob, .retryJob, .eraseJob: [.key]
         case .rescheduleJob: [.key, .delay]
         case .cancelJobs, .retryJobs: [.state, .key]
+        case .listWorkflows: [.state, .key, .from, .limit]
+        case .getWorkflow: [.key, .wait, .from]
+        case .getWorkflowResults: [.key, .step, .from, .limit]
+        case .skipJob, .retryWorkflow, .skipWorkflow, .cancelWorkflow: [.key]
         case .pauseQueue: [.duration]
         case .events: [.subject, .from, .lastEventID, .accessToken]
         case .deleteKey: [.purge]
-        case .publish, .getKey, .putKey, .resumeQueue, .getQueueKeys, .describe: []
+        case .publish, .getKey, .putKey, .resumeQueue, .getQueueKeys, .addJobs, .describe: []
         }
     }
 
-    /// Whether the request may have a body: a message, a result, a progress report or an error.
+    /// Whether the request may have a body: a message, jobs, a result, progress or an error.
     public var takesBody: Bool {
         self == .publish || self == .putKey || self == .ack || self == .extend || self == .retry
-            || self == .release || self == .terminate
+            || self == .release || self == .terminate || self == .addJobs
     }
 }
 
@@ -140,14 +169,18 @@ public enum QueryParameter: String, CaseIterable, Sendable {
     case result
     /// The key of a job.
     case key
-    /// The state of the jobs to change.
+    /// The state of the jobs to change, or of the workflows to list.
     case state
     /// The length of a pause.
     case duration
     /// A filter of an event stream, which may be repeated.
     case subject
-    /// The start of an event stream.
+    /// The start of an event stream, or of a page.
     case from
+    /// The most entries of a page.
+    case limit
+    /// The step of a workflow.
+    case step
     /// The place at which an event stream resumes, unless the header states one.
     case lastEventID = "last_event_id"
     /// A bearer token, for clients that cannot set a header (RFC 6750 §2.3).

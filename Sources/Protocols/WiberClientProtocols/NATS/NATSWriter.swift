@@ -160,7 +160,8 @@ public enum NATSWriter {
 
     /// Writes the acknowledgement of a stored message: `{"stream":"…","seq":1}`.
     ///
-    /// `value` is that of a counter, and `batch` the batch that the message ends.
+    /// `value` is that of a counter, or the leader's mark of a job that has replaced another. `batch`
+    /// is the batch that the message ends, with the leader's value for it.
     ///
     /// `stamp` adds `hlc` and `lamport`, as strings because JSON numbers lose precision. Strict
     /// clients reject unknown fields, so only a publisher that sent a `Wiber-` header gets them.
@@ -171,7 +172,7 @@ public enum NATSWriter {
         domain: String = "",
         stamp: LogicalTime? = nil,
         value: String = "",
-        batch: (id: ByteString, count: UInt64)? = nil,
+        batch: (id: ByteString, value: String)? = nil,
         into bytes: inout [UInt8]
     ) {
         var json = JSONWriter()
@@ -180,10 +181,17 @@ public enum NATSWriter {
             if !domain.isEmpty { json.field("domain", domain) }
             json.field("seq", sequence.rawValue)
             if isDuplicate { json.field("duplicate", true) }
-            if !value.isEmpty { json.field("val", value) }
+            if value == JobTally.replacedValue {
+                json.field("replaced", true)
+            } else if !value.isEmpty {
+                json.field("val", value)
+            }
             if let batch {
+                let tally: JobTally = JobTally(batch.value)
                 json.field("batch", batch.id)
-                json.field("count", batch.count)
+                json.field("count", tally.count)
+                if tally.duplicates > 0 { json.field("duplicates", tally.duplicates) }
+                if tally.replaced > 0 { json.field("replaced_jobs", tally.replaced) }
             }
             if let stamp {
                 json.field("hlc", String(stamp.hlc.rawValue))

@@ -2,14 +2,15 @@ public import WiberJSON
 
 /// The description of a JSON object, from which it is read, written and checked for updates.
 ///
-/// Unknown fields are ignored, so that newer clients work. If a field occurs twice, the last
-/// value counts.
+/// Unknown fields are ignored, so that newer clients work, unless the table is ``strict``. If a
+/// field occurs twice, the last value counts.
 public struct FieldTable<Root: Sendable>: Sendable {
     /// The value of an object without fields, before defaults are applied.
     public let blank: Root
     /// The fields, in the order in which they are written and checked.
     public let rows: [Field<Root>]
     private let name: String?
+    private var ignoresUnknownFields: Bool = true
     /// The parts of the rows that each request needs, so that it copies no row.
     private let names: [String]
     private let writers: [@Sendable (Root, _ blank: Root, inout JSONWriter) -> Void]
@@ -23,6 +24,13 @@ public struct FieldTable<Root: Sendable>: Sendable {
         names = rows.map(\.name)
         writers = rows.map { $0.write }
         defaults = rows.compactMap { $0.applyDefault }
+    }
+
+    /// The same table, but one that refuses an unknown field.
+    public var strict: Self {
+        var table: Self = self
+        table.ignoresUnknownFields = false
+        return table
     }
 
     /// The JSON type of the object that ``write(_:into:)`` writes.
@@ -95,8 +103,11 @@ public struct FieldTable<Root: Sendable>: Sendable {
                 } catch let error as JSONError {
                     throw APIError.invalidJSON("field \"\(name)\": \(error)")
                 }
-            } else {
+            } else if ignoresUnknownFields {
                 try json.skip()
+            } else {
+                let known: String = names.joined(separator: ", ")
+                throw APIError.invalidJSON("unknown field \"\(name.prefix(64))\". Use \(known)")
             }
             hasField = try json.nextField()
         }

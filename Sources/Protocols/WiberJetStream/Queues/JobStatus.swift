@@ -97,13 +97,13 @@ public struct JobStatus: Equatable, Sendable {
     /// After an erasure, the copies that may remain; empty if there can be none.
     public var warning = ""
 
-    private static let json = FieldKind<[UInt8]>(
+    static let json = FieldKind<[UInt8]>(
         .any,
         read: { Array(try $0.rawValue()) },
         write: { $1.rawValue($0) }
     )
 
-    private static let base64 = FieldKind<[UInt8]>(FieldKind<String>.text.type) { json in
+    static let base64 = FieldKind<[UInt8]>(FieldKind<String>.text.type) { json in
         json.takeNull() ? nil : try json.base64()
     } write: { bytes, json in
         json.rawValue([UInt8(ascii: "\"")] + Base64.encode(bytes) + [UInt8(ascii: "\"")])

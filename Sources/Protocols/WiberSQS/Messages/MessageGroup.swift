@@ -16,9 +16,7 @@ enum MessageGroup {
     }
 
     static func key(of group: [UInt8], _ hashes: Hashes) -> [UInt8] {
-        let key = Escaping.tilde.encode(group) {
-            $0 != UInt8(ascii: ".") && $0 != UInt8(ascii: "*") && $0 != UInt8(ascii: ">")
-        }
+        let key: [UInt8] = JobIdentity.escaped(group)
         guard key.count > JobIdentity.keyLengthMax else { return key }
         return digestStart + Hexadecimal.encode(group.withUnsafeBytes(hashes.sha256))
     }

@@ -18,11 +18,11 @@ package struct QueueCall<Reply: Sendable>: Sendable {
     private let queue: String
     private let endpoint: Endpoint
 
-    /// `last` is the token after the queue's name, which errors call `noun`.
+    /// `given` is the token after the queue's name, which errors call `noun`; a key is escaped.
     init(
         _ endpoint: Endpoint,
         _ queue: String,
-        _ last: String?,
+        _ given: String?,
         noun: String = "key",
         payload: [UInt8] = [],
         _ table: FieldTable<Reply>
@@ -30,6 +30,7 @@ package struct QueueCall<Reply: Sendable>: Sendable {
         guard TopicConfiguration.isValidName(queue.utf8) else {
             throw ClientError.failed(.badName, "Invalid queue name: \(ConsumerRequest.nameRule)")
         }
+        let last: String? = noun == "key" ? try given.map(Self.key(named:)) : given
         if let last { try Self.check(token: last, noun) }
         subject = [endpoint.row.prefix, queue, last].compactMap(\.self).joined(separator: ".")
         self.payload = payload
@@ -106,6 +107,14 @@ package struct QueueCall<Reply: Sendable>: Sendable {
         return APIFailure(isRefused ? .badState : error.errorCode, text)
     }
 
+    /// Returns the key that a user means with a text.
+    static func key(named text: String) throws -> String {
+        guard let key = JobIdentity.key(named: text.utf8) else {
+            throw ClientError.failed(.badName, "Invalid key: \(JobIdentity.keyRule)")
+        }
+        return String(decoding: key, as: UTF8.self)
+    }
+
     static func check(token: String, _ noun: String) throws {
         let hasSeparator = token.utf8.contains {
             $0 <= UInt8(ascii: " ") || $0 == UInt8(ascii: ".")
@@ -158,7 +167,8 @@ extension QueueCall<JobStatus> {
         with client: WiberClient
     ) async throws -> StoredMessage? {
         try await job(.jobGet, id, key: key, in: queue).perform(with: client) {
-            try await $0.queue(queue).job(id, key: key).message(created: created?.apiText)
+            try await $0.queue(queue).job(id, key: key.map(Self.key(named:)))
+                .message(created: created?.apiText)
                 .map(StoredMessage.init)
         }
     }
@@ -278,9 +288,8 @@ extension QueueCall<KeyStatus> {
         inFlight: String? = nil,
         weight: String? = nil
     ) throws -> Self {
-        try check(token: key, "key")
         var request = KeyRequest()
-        request.key = key
+        request.key = try Self.key(named: key)
         request.rate = rate ?? ""
         request.inFlight = inFlight ?? ""
         request.weight = weight ?? ""

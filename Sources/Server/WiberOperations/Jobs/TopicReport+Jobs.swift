@@ -1,16 +1,29 @@
 import WiberBase
-import WiberJetStream
+package import WiberJetStream
 package import WiberManagementAPI
 import WiberNodeClient
 
 extension TopicReport {
     /// Returns the subject to which a new job of this queue is published.
     ///
-    /// Unless `given` names it, it is the first of the queue's subjects that has no wildcard once
-    /// the key is filled in.
-    ///
     /// - Throws: ``ClientError`` if the topic is not a queue, or the key or the subject do not fit.
     package func subjectOfJob(key: String?, given: String?) throws -> String {
+        let (rule, key): (JobSubjects, ByteString?) = (
+            try jobSubjects(), key.map { ByteString($0) }
+        )
+        do throws(APIError) {
+            let subject: [UInt8] = try rule.subject(given.map { ByteString($0) }, key: key)
+            return String(decoding: subject, as: UTF8.self)
+        } catch {
+            let isBadKey: Bool = key.map { JobIdentity.key(named: $0.utf8) == nil } == true
+            throw ClientError.failed(isBadKey ? .badName : .badArguments, error.text)
+        }
+    }
+
+    /// Returns the rule for the subjects of this queue's new jobs.
+    ///
+    /// - Throws: ``ClientError`` if the topic is not a queue that takes jobs.
+    package func jobSubjects() throws -> JobSubjects {
         guard let queue else {
             let text = "Topic \(name) is not a job queue. List the queues with `wiber queue ls`."
             throw ClientError.failed(.badState, inertReason ?? text)
@@ -22,43 +35,10 @@ extension TopicReport {
                 + " `\(shell: "wiber queue add \(name)")` if it is incomplete."
             throw ClientError.failed(.badState, inertReason ?? text)
         }
-        let place = Int(clamping: queue.keyToken) - 1
-        if let key {
-            try QueueCall<JobStatus>.check(token: key, "key")
-            guard place >= 0 else { throw refusal("has no keys. Omit the key.") }
-        }
-        let patterns = subjects.joined(separator: ", ")
-        if let given {
-            guard SubjectFilter(given)?.isLiteral == true, captures(given) else {
-                throw refusal("takes only subjects that match \(patterns), without wildcards.")
-            }
-            guard key == nil || given.split(separator: ".").dropFirst(place).first == key?[...]
-            else {
-                throw refusal(
-                    "has the key in token \(place + 1) of the subject, which differs from the given key."
-                )
-            }
-            return given
-        }
-        guard key != nil || place < 0 else {
-            throw refusal(
-                "has keys. Give the job's key. For an SQS message without a group, it is '~'."
-            )
-        }
-        for pattern in subjects {
-            var tokens = pattern.split(separator: ".").map(String.init)
-            if let key {
-                guard tokens.indices.contains(place), ["*", ">", key].contains(tokens[place]) else {
-                    continue
-                }
-                tokens[place] = key
-            }
-            if !tokens.contains("*"), !tokens.contains(">") { return tokens.joined(separator: ".") }
-        }
-        throw refusal("needs the job's subject. Give one that matches \(patterns).")
-    }
-
-    private func refusal(_ text: String) -> ClientError {
-        .failed(.badArguments, "Queue \(name) \(text)")
+        return JobSubjects(
+            queue: ByteString(name),
+            patterns: subjects.map { ByteString($0) },
+            keyToken: Int(clamping: queue.keyToken)
+        )
     }
 }

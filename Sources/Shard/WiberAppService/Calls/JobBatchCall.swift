@@ -3,7 +3,7 @@ import WiberBase
 import WiberJSON
 import WiberJetStream
 
-/// Cancels or retries the jobs that have a state, a key or both, one page after another.
+/// Changes the jobs of a workflow, or those with a state or a key, one page after another.
 final class JobBatchCall {
     private let exchange: Exchange
     private var queue: QueueRequest
@@ -13,6 +13,13 @@ final class JobBatchCall {
     init(_ endpoint: Endpoint, _ call: Call, _ exchange: Exchange) throws(Problem) {
         self.exchange = exchange
         queue = try QueueRequest(endpoint, call, exchange)
+        guard call.route == .cancelJobs || call.route == .retryJobs else {
+            try exchange.requireCurrentLevel(for: "Workflows need")
+            request.workflow = try call.workflow()
+            request.skips = call.route == .skipWorkflow
+            queue.missingCode = WorkflowCall.missingCode
+            return
+        }
         guard let name = call[.state] else {
             guard call[.key] != nil else { throw .malformed("Give `state`, `key` or both.") }
             request.isForAll = true
@@ -20,7 +27,9 @@ final class JobBatchCall {
         }
         request.state = JobState(rawValue: name.shown)
         guard request.state != nil else {
-            throw .malformed("Invalid `state`: use delayed, waiting, running, retrying or dead.")
+            throw .malformed(
+                "Invalid `state`: use blocked, delayed, waiting, running, retrying or dead."
+            )
         }
     }
 

@@ -20,6 +20,9 @@ struct JobCall {
             throw .malformed("Invalid job ID: use up to \(JobIdentity.idLengthMax) bytes of UTF-8.")
         }
         request.id = String(decoding: id, as: UTF8.self)
+        request.skips = call.route == .skipJob
+        // A leader of release 0.4 would ignore that field, and cancel the job.
+        if request.skips { try exchange.requireCurrentLevel(for: "Workflows need") }
         if endpoint == .jobInfo,
             let wait = try call.duration(
                 .wait,

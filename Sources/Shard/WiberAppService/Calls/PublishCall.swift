@@ -51,10 +51,12 @@ enum PublishCall {
                 json.field("sequence", stored.sequence.rawValue)
                 json.field("duplicate", stored.isDuplicate)
                 if stored.isDelayed { json.field("delayed", true) }
+                if stored.isReplacement { json.field("replaced", true) }
                 if stored.isJob {
                     let id =
                         stored.jobID?.text ?? headers.withUnsafeBytes {
                             NATSHeaders.bytes(of: .uniqueID, in: $0)
+                                ?? NATSHeaders.bytes(of: .replaceID, in: $0)
                                 ?? NATSHeaders.bytes(of: .id, in: $0)
                         }
                         ?? JobIdentity.generatedID(stored.sequence)

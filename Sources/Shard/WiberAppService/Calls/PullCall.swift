@@ -116,6 +116,7 @@ final class PullCall {
             if let id = message.value(of: .jobID) {
                 json.field("job_id", ByteString(bytes: id))
                 json.field("attempt", message.number(.attempt) ?? receipt.delivery.count)
+                Self.writeWorkflow(of: message, into: &json)
             }
             Self.write(message, into: &json)
         }
@@ -124,14 +125,32 @@ final class PullCall {
         return json.bytes
     }
 
+    private static func writeWorkflow(of job: JetStreamReply, into json: inout JSONWriter) {
+        guard let name = job.value(of: .workflow), let step = job.number(.step) else { return }
+        json.field("workflow", ByteString(bytes: name))
+        json.field("step", step)
+        if let state = job.value(of: .lowerSteps) {
+            json.field("lower_steps", ByteString(bytes: state))
+        }
+    }
+
     private static func write(_ message: JetStreamReply, into json: inout JSONWriter) {
-        (message.subject + message.headers).withUnsafeBytes { parts in
+        let headers: [UInt8] = message.headers.withUnsafeBytes { block in
+            let hidden: [Header] = Header.internalToQueues
+            guard hidden.contains(where: { NATSHeaders.value(of: $0, in: block) != nil }) else {
+                return message.headers
+            }
+            return NATSHeaders.rewritten(
+                block,
+                dropping: { $0.isHeader(among: hidden) },
+                adding: []
+            )
+        }
+        (message.subject + headers).withUnsafeBytes { parts in
             message.payload.withUnsafeBytes { payload in
                 var body = MessageBody(payload: payload)
                 body.subject = .init(rebasing: parts.prefix(message.subject.count))
-                if !message.headers.isEmpty {
-                    body.headers = .init(rebasing: parts.suffix(message.headers.count))
-                }
+                if !headers.isEmpty { body.headers = .init(rebasing: parts.suffix(headers.count)) }
                 json.fields(of: body)
             }
         }

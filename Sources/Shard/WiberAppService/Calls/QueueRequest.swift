@@ -16,17 +16,20 @@ struct QueueRequest {
     var remark = ""
     /// The time for which the leader may hold the request, in nanoseconds.
     var wait: UInt64 = 0
+    /// The code of the problem if the queue lacks the object of the request.
+    var missingCode: String = "no_job"
 
     init(_ endpoint: Endpoint, _ call: Call, _ exchange: Exchange) throws(Problem) {
         self.exchange = exchange
         self.endpoint = endpoint
         queue = Array(call.arguments.first)
         try Problem.check(name: queue, of: "queue")
-        let keys = call.values(of: .key)
-        guard keys.allSatisfy({ JobIdentity.isValid(key: $0) }) else {
-            throw .malformed(
-                "Invalid `key`: use one token of a subject, without dots, blanks or wildcards."
-            )
+        var keys: [[UInt8]] = []
+        if let text = call[.key] {
+            guard let key = JobIdentity.key(named: text) else {
+                throw .malformed("Invalid `key`: \(JobIdentity.keyRule)")
+            }
+            keys = [key]
         }
         let rest = endpoint.isConsumerRequest ? [JobQueue.consumerName.utf8] : keys
         subject = endpoint.subject(bytes: [queue] + rest)
@@ -58,7 +61,7 @@ struct QueueRequest {
             do throws(APIError) {
                 try handler(try outcome.response.get())
             } catch  where error.code == APIError.messageNotFound.code {
-                throw Problem(404, "no_job", error.text)
+                throw Problem(404, missingCode, error.text)
             } catch {
                 throw problem(error.status, error.text)
             }

@@ -116,6 +116,7 @@ final class AppConnection: ClientCodec {
         if isSigned || hasLogin(of: next, from: forwardedIP) {
             client.session.forwardedIP = forwardedIP
             if next.isSQS { lengthMax = RequestBody.lengthMax }
+            if next.addsJobs { lengthMax = JobSubmission.bytesMax }
         } else if context.writer.publicResponse(to: next) == nil {
             isLoggingInAgain = true
             client.hold()
@@ -154,8 +155,10 @@ final class AppConnection: ClientCodec {
     }
 
     /// Answers a request that cannot be read to its end or verified, and closes the connection.
-    private func refuse(_ problem: Problem) {
+    private func refuse(_ cause: Problem) {
         let head = head.take()
+        let problem: Problem =
+            cause.status == 413 && head?.addsJobs == true ? Problem(.tooLarge) : cause
         let response = head.map { context.writer.response(for: problem, to: $0) }
         finish(response ?? problem.response, to: head, closes: true)
     }
@@ -231,6 +234,13 @@ final class AppConnection: ClientCodec {
         case .eraseJob: try JobCall(.jobErase, call, exchange).start()
         case .cancelJobs: try JobBatchCall(.jobCancel, call, exchange).start()
         case .retryJobs: try JobBatchCall(.jobRetry, call, exchange).start()
+        case .addJobs: try AddJobsCall(call, body, exchange).start()
+        case .skipJob: try JobCall(.jobCancel, call, exchange).start()
+        case .listWorkflows: try WorkflowCall.list(call, exchange)
+        case .getWorkflow: try WorkflowCall.describe(call, exchange)
+        case .getWorkflowResults: try WorkflowCall.results(call, exchange)
+        case .retryWorkflow: try JobBatchCall(.jobRetry, call, exchange).start()
+        case .skipWorkflow, .cancelWorkflow: try JobBatchCall(.jobCancel, call, exchange).start()
         case .pauseQueue, .resumeQueue: try QueueControlCall.pause(call, exchange)
         case .getQueueKeys: try QueueControlCall.keys(call, exchange)
         case .events: try EventStream(call, exchange).start()

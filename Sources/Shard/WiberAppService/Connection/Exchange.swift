@@ -23,7 +23,9 @@ final class Exchange {
         var isJob = false
         /// The UUID of the job, or of the first one for a duplicate, if its queue has `ids: uuid`.
         var jobID: JobUUID?
-        /// The new value, if the message is an increment.
+        /// Whether the job has taken the place of another.
+        var isReplacement: Bool = false
+        /// The new value of a counter, or the ``JobTally`` of a batch.
         var value: String?
         var stamp: LogicalTime?
     }
@@ -408,7 +410,12 @@ final class Exchange {
             stored.jobID = job
             stored.stamp = stamp
         case .valued(let sequence, let value, let stamp):
-            (stored.sequence, stored.value, stored.stamp) = (sequence, value, stamp)
+            (stored.sequence, stored.stamp) = (sequence, stamp)
+            stored.isReplacement = value == JobTally.replacedValue
+            if !stored.isReplacement { stored.value = value }
+        case .rejected(.stepClosed, let text, _): return .failure(Problem(409, "step_closed", text))
+        case .rejected(.workflowsFull, let text, _):
+            return .failure(Problem(429, "workflows_full", text))
         case .rejected(.keyReused, _, _): return .failure(reusedKey)
         case .rejected(let error, let text, _):
             return .failure(Problem(error == .notWaiting ? .conflict : .rejected, text))

@@ -16,20 +16,32 @@ extension PublishAdmission {
         defer { rewriter.workflows.endBatch() }
         var tally = JobTally(count: UInt64(run.count))
         var (fresh, last): (PublishRun, Sequence) = (PublishRun(), .zero)
-        for (publish, key) in zip(run.publishes, run.keys) {
-            try JobRules(reader: reader, group: context.group).check(publish)
-            if let original = try original(of: publish, key, after: fresh.count, reader, context) {
+        var freshIndices: [Int] = []
+        for (index, (publish, key)) in zip(run.publishes, run.keys).enumerated() {
+            let repeated: Sequence?
+            do throws(PublishRefusal) {
+                try JobRules(reader: reader, group: context.group).check(publish)
+                repeated = try original(of: publish, key, after: fresh.count, reader, context)
+            } catch {
+                throw error.naming(jobAt: index)
+            }
+            if let repeated {
                 tally.duplicates += 1
-                last = original
+                last = repeated
             } else {
                 fresh.append(publish.body, publish.options)
                 fresh.keys.append(key)
+                freshIndices.append(index)
             }
         }
         if fresh.count > 0 {
-            guard let stored = try storeAtomically(fresh, &context, &outcomes) else { return }
-            last = stored.last
-            tally.replaced = UInt64(stored.replacedCount)
+            do throws(PublishRefusal) {
+                guard let stored = try storeAtomically(fresh, &context, &outcomes) else { return }
+                last = stored.last
+                tally.replaced = UInt64(stored.replacedCount)
+            } catch {
+                throw error.position.map { error.naming(jobAt: freshIndices[$0]) } ?? error
+            }
         }
         // A deposed leader could name a job that has long ended.
         if tally.duplicates > 0 { outcomes.isRead = true }

@@ -185,7 +185,13 @@ extension PublishAdmission {
         defer { rewriter.batch = [:] }
         for (publish, key) in zip(run.publishes, run.keys) {
             try checkSize(of: publish, context)
-            let rewrite = try rewriter.rewrite(publish, after: resolved.count, context)
+            let rewrite: Rewrite
+            do throws(PublishRefusal) {
+                rewrite = try rewriter.rewrite(publish, after: resolved.count, context)
+            } catch var refusal {
+                refusal.position = resolved.count
+                throw refusal
+            }
             try rewrite.apply(to: publish.body) { rewritten throws(PublishRefusal) in
                 var body = rewritten
                 let start = bytes.count

@@ -435,14 +435,8 @@ final class PublishAdmission: TopicComponent {
         guard case .accepted(let sequence, let time) = admission else { return admission }
         context.newest = time
         if context.rules.rewrites || body.timer != nil {
-            let new = Message(
-                sequence: sequence,
-                time: time,
-                lamport: 0,
-                length: length,
-                body: body
-            )
-            rewriter.didStore(new, replacing: conditions.replaced?.sequence, context)
+            let old: Sequence? = conditions.replaced?.sequence
+            rewriter.didStore(body, sequence, at: time, replacing: old, context)
         }
         if context.rules.keepsOnlyWanted,
             interest?.isWanted(sequence, subject: body.subject, slot) == false

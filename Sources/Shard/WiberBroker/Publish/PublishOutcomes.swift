@@ -117,6 +117,8 @@ struct PublishRefusal: Error {
     private(set) var error: FeatureError?
     /// The sequence that a condition should have named.
     private(set) var last: Sequence?
+    /// The position of the refused message among those of its atomic batch that are to be stored.
+    var position: Int?
 
     /// The exceeded quota of bytes that is the space for the queue of an MQTT session.
     static var fullQueue: PublishRefusal { PublishRefusal(.quotaOfBytes, quoting: "queue".utf8) }
@@ -127,6 +129,13 @@ struct PublishRefusal: Error {
 
     init(_ error: FeatureError, _ detail: String = "") {
         (outcome, self.error, self.detail) = (.rejected, error, detail)
+    }
+
+    /// Returns the refusal of a batch for the job at `index`, which it names if it has a text.
+    func naming(jobAt index: Int) -> PublishRefusal {
+        guard let error, error != .workflowsFull else { return self }
+        let text: String = (detail.isEmpty ? "" : detail + " ") + JobTally.remark(aboutJobAt: index)
+        return text.utf8.count <= ForwardRun.detailLengthMax ? PublishRefusal(error, text) : self
     }
 
     /// Creates a refusal that quotes the start of a value, without its control characters.

@@ -143,23 +143,34 @@ final class PublishRewriter {
     /// Follows a new message, and keeps it if later publishes may need it before it is committed.
     @inline(__always)
     func didStore(
-        _ message: Message,
+        _ body: MessageBody,
+        _ sequence: Sequence,
+        at time: Timestamp,
         replacing old: Sequence?,
         _ context: borrowing PublishAdmission.Context
     ) {
         let slot: GroupSlot = context.slot
         guard context.rules.dedup.jobs == nil else {
-            let form: JobForm? = message.body.jobForm
-            // Most blocked jobs move soon, when their chunk has already left the memory.
-            if form == .blocked {
-                recent.remember(message.body, message.sequence, at: message.time, slot)
+            let form: JobForm? = body.jobForm
+            guard form == .blocked || form == .outcome || WorkflowPlace.isStated(in: body) else {
+                return
             }
-            return dependencies.didStore(message, form: form, replacing: old, slot)
+            // Most blocked jobs move soon, when their chunk has already left the memory.
+            if form == .blocked { recent.remember(body, sequence, at: time, slot) }
+            let length: Int = body.encodedLength
+            let new = Message(
+                sequence: sequence,
+                time: time,
+                lamport: 0,
+                length: length,
+                body: body
+            )
+            return dependencies.didStore(new, form: form, replacing: old, slot)
         }
-        guard groups[slot].configuration.stream.isCounter || message.body.timer != nil,
+        guard groups[slot].configuration.stream.isCounter || body.timer != nil,
             !groups[slot].configuration.holdsDelayed
         else { return }
-        recent.remember(message.body, message.sequence, at: message.time, slot)
+        recent.remember(body, sequence, at: time, slot)
     }
 
     // MARK: Earlier messages

@@ -132,12 +132,9 @@ package final class JobDependencies: TopicComponent {
 
     // MARK: Following the leader's writes
 
-    /// Follows a message that has just been added to the open chunk of a job queue.
-    @inline(__always)
+    /// Follows a blocked job, or a message of a workflow, that has just joined the open chunk.
     func didStore(_ message: Message, form: JobForm?, replacing old: Sequence?, _ slot: GroupSlot) {
-        guard form == .blocked || form == .outcome || WorkflowPlace.isStated(in: message.body),
-            let queue = begin(slot)
-        else { return }
+        guard let queue = begin(slot) else { return }
         add(message, form: form, replacing: old, to: queue, slot)
     }
 

@@ -198,7 +198,7 @@ final class BatchIntake {
                 isDuplicate: false,
                 domain: shard.configuration.jetStream.domain,
                 stamp: stamp,
-                batch: (key.id, JobTally(text).count),
+                batch: (key.id, text),
                 into: &json
             )
         case .rejected(let error, let text, _):

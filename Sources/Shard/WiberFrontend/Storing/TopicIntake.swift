@@ -2,8 +2,10 @@ import WiberAuth
 package import WiberBase
 import WiberBroker
 import WiberClientProtocols
+import WiberCluster
 import WiberJetStream
 import WiberJetStreamService
+import WiberMeta
 import WiberReplica
 import WiberShardContext
 import WiberSubject
@@ -21,6 +23,12 @@ package enum TopicWrite {
 ///
 /// Every refusal reaches the message's ``MessageOrigin/Waiter``.
 final class TopicIntake {
+    private static let needsUpgrade: StorageRules.Failure = (
+        .rejected,
+        "Invalid job: \(Header.replaceID) and workflows need version 0.5 on all nodes. Finish the"
+            + " upgrade first."
+    )
+
     let batches: BatchIntake
     /// Pauses a client that has too many publishes in flight.
     var limitPending: (NATSClient) -> Void = { _ in }
@@ -28,6 +36,7 @@ final class TopicIntake {
     private unowned let router: NATSRouter
     private let clients: ClientTable
     private let groups: GroupTable
+    private let meta: MetaStore
     private let publisher: Publisher
     private let autoCreation: TopicAutoCreation
 
@@ -35,6 +44,7 @@ final class TopicIntake {
         self.router = router
         clients = lower.transport.clients
         groups = lower.replicas.groups
+        meta = lower.cluster.meta
         publisher = lower.broker.publisher
         autoCreation = lower.broker.autoCreation
         batches = BatchIntake(lower, router)
@@ -138,6 +148,18 @@ final class TopicIntake {
         _ slot: GroupSlot
     ) {
         let (first, options) = (messages[0], allOptions[0])
+        if refusal == nil, meta.level < .release05, allOptions.contains(where: \.dependsOnJobs),
+            groups.withSettings(slot, { $0.isJobQueue })
+        {
+            // A leader of release 0.4 would ignore the headers, and run the job at once.
+            for index in messages.indices {
+                let one = UnsafeBufferPointer(rebasing: messages[index...index])
+                let own = UnsafeBufferPointer(rebasing: allOptions[index...index])
+                let failure: StorageRules.Failure? = own[0].dependsOnJobs ? Self.needsUpgrade : nil
+                store(one, own, failure, ownSubject, from: client, false, group, slot)
+            }
+            return
+        }
         if refusal == nil, let reply = first.reply, FastIngestSubject.matches(reply) {
             let body = Self.body(first, options, ownSubject)
             return batches.addFast(body, reply: reply, slot, from: client)
@@ -163,6 +185,31 @@ final class TopicIntake {
                 if isOrdered { publishes.keepOrderOfSubjects() }
             }
         }
+    }
+
+    /// Adds a client's admitted message to a batch for the topic at `slot`, unless it refuses that.
+    func add(
+        _ admitted: Admitted,
+        to envelope: inout BatchEnvelope,
+        at slot: GroupSlot
+    ) -> StorageRules.Failure? {
+        if let failure = refusal(of: admitted, at: slot) { return failure }
+        let storesSubjects: Bool = groups.withSettings(slot) { $0.stream.storesSubjects }
+        let ownSubject: [UInt8]? = storesSubjects ? nil : groups[slot].ownSubject
+        envelope.append(Self.body(admitted.messages[0], admitted.options[0], ownSubject))
+        return nil
+    }
+
+    /// Sends an adapter's batch to the leader, and returns its number among the client's publishes.
+    func store(_ envelope: BatchEnvelope, at slot: GroupSlot, from client: NATSClient) -> UInt64 {
+        let number: UInt64 = client.acknowledgements.appendEnvelope(groups[slot].id)
+        envelope.withPublish(of: envelope.count) { body in
+            publisher.publish(to: slot, from: client.connection) {
+                $0.append(body, PublishOptions(nil))
+            }
+        }
+        limitPending(client)
+        return number
     }
 
     /// Returns the body of a publish, which leaves out the subject if it is `ownSubject`.
@@ -226,4 +273,9 @@ final class TopicIntake {
             configuration: settings
         )
     }
+}
+
+extension PublishOptions {
+    /// Whether a job joins a workflow, or replaces another job.
+    fileprivate var dependsOnJobs: Bool { has(.workflow) || has(.replaceID) }
 }

@@ -195,7 +195,7 @@ package final class FastIngest {
                 lastStored,
                 isDuplicate: false,
                 domain: domain,
-                batch: (key.id, received),
+                batch: (key.id, "\(received)"),
                 into: &json
             )
             replies.append(json)

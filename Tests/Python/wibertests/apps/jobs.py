@@ -61,7 +61,7 @@ def check_routes():
         initech.refused(f"{line}?key=acme", 403, "forbidden")
         initech.refused(line, 403, "forbidden")
         initech.refused(line.replace("mail", "none"), 403, "forbidden")
-        for query in ("", "?key=", "?key=*", "?key=%3E", "?key=acme.x", "?key=acme+x", "?key=acme%0D%0A"):
+        for query in ("", "?key=", "?key=*", "?key=%3E", "?key=acme%0D%0A"):
             ops.refused(line + query, 400, "bad_request")
         for queue in ("mail.acme", "*", "plain"):
             ops.refused(line.replace("mail", queue), 400, "bad_request")

@@ -126,6 +126,9 @@ def check_programs():
     expect(queue.result(queue.add(hostile, fields)), f"mail acme {hostile} mail.acme.send 1")
     assert not Path("hacked").exists()
     expect(queue.result(queue.add("header", "echo $WIBER_JOB_HEADER_REPLY_TO", Wiber_Header_Reply_To="ada")), "ada")
+    script = "echo $WIBER_JOB_WORKFLOW/$WIBER_JOB_STEP/$WIBER_JOB_LOWER_STEPS"
+    place = queue.add("flow", script, Wiber_Workflow="w", Wiber_Step="1", Wiber_Always="true")
+    expect(queue.result(place), "w/1/done")
     expect(queue.result(queue.add("json", """echo '{"pages": 3}'""")), {"pages": 3})
     expect(queue.result(queue.add("silent", "true\n" + "x" * 900_000)), None)
     assert queue.result(queue.add("long", "yes | head -c 9999999")) is None and queue.status("long")["result_dropped"]

@@ -26,5 +26,13 @@ package struct JobTally: Equatable {
     }
 
     /// The value for the reply.
-    var value: String { "\(count) \(duplicates) \(replaced)" }
+    package var value: String { "\(count) \(duplicates) \(replaced)" }
+
+    /// The number of jobs that are new in the queue.
+    package var added: UInt64 { count - min(count, duplicates &+ replaced) }
+
+    /// Returns the end of a refusal that is about one job of a batch; `index` counts from 0.
+    package static func remark(aboutJobAt index: Int) -> String {
+        "(job \(index + 1) of the batch)"
+    }
 }

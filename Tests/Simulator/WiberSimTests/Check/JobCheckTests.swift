@@ -9,7 +9,7 @@ import WiberJetStream
 struct JobCheckTests {
     private let world = World(Settings(seed: 1, nodes: 1))
     private let checker = JobChecker(.ordered)
-    private let job: JobRecord
+    private let job: WiberSim.JobRecord
 
     init() {
         job = checker.add(tenant: "a", id: "j1", world)
@@ -24,7 +24,11 @@ struct JobCheckTests {
         world.run(until: world.now + milliseconds * 1_000_000)
     }
 
-    private func commit(_ phase: JobPhase, releases: UInt64 = 0, of other: JobRecord? = nil) {
+    private func commit(
+        _ phase: JobPhase,
+        releases: UInt64 = 0,
+        of other: WiberSim.JobRecord? = nil
+    ) {
         let count = phase == .dying ? job.delivery?.count ?? 0 : phase.attempts + releases
         let logged = LoggedJob(phase: phase, deliveries: count, releases: releases)
         checker.attempts.advance(other ?? job, to: logged, among: checker.jobs, world)
@@ -53,7 +57,7 @@ struct JobCheckTests {
         )
     }
 
-    private func end(by request: JobRecord.Request) {
+    private func end(by request: WiberSim.JobRecord.Request) {
         job.willSend(request, world)
         if request == .ack, let delivery = try? start() {
             _ = AnswerChecker(willSend: .done(result: nil), for: delivery, world)
@@ -277,7 +281,9 @@ struct JobCheckTests {
         phase: JobPhase,
         skips: Bool
     ) {
-        let runs = (1...2).map { JobRecord($0, in: .ordered, tenant: "cron", id: "@tick-\($0)") }
+        let runs = (1...2).map {
+            WiberSim.JobRecord($0, in: .ordered, tenant: "cron", id: "@tick-\($0)")
+        }
         checker.schedule.stored(runs[0], world)
         runs[0].enter(phase, world)
         var info = ScheduleInfo()

@@ -29,6 +29,8 @@ struct JobFileTests {
     @Test(arguments: [
         ("{}\n\n{\"stpe\":1}", "Line 3: Invalid JSON: unknown field"),
         ("{} {}", "Line 1: More text"),
+        ("\n [{},{}]", "Line 2: It starts a list"),
+        ("{}\r\n{\r\n}", "Line 2: The object goes on"),
         ("\n{\"id\":\"\"}", "Line 2: Invalid `id`"), ("\r\n", "has no jobs"),
         (String(repeating: "{}\n", count: 1_001), "at most 1,000 jobs"),
     ])

@@ -36,12 +36,23 @@ struct JobFile {
             do {
                 try line.withUnsafeBytes { try request.append(line: $0) }
             } catch let error as JobSubmission.Invalid {
-                throw failure(error)
+                throw failure(Self.advice(for: line).map { .job(lines.count - 1, $0) } ?? error)
             }
         }
         guard !lines.isEmpty else {
             throw failure(.request("It has no jobs. Give each one a line with a JSON object."))
         }
+    }
+
+    /// Explains an invalid line that starts another layout of JSON than one job on each line.
+    private static func advice(for line: ArraySlice<UInt8>) -> String? {
+        let visible: [UInt8] = line.filter { !" \t\r".utf8.contains($0) }
+        let start: String = "Put each job on one line, as"
+        if visible.starts(with: "[".utf8) {
+            return "It starts a list. \(start) `jq -c '.[]'` does."
+        }
+        guard visible.elementsEqual("{".utf8) else { return nil }
+        return "The object goes on in the next line. \(start) `jq -c .` does."
     }
 
     /// Returns the messages of the jobs.

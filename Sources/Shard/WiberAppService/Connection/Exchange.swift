@@ -416,7 +416,7 @@ final class Exchange {
         case .rejected(.stepClosed, let text, _): return .failure(Problem(409, "step_closed", text))
         case .rejected(.workflowsFull, let text, _):
             return .failure(Problem(429, "workflows_full", text))
-        case .rejected(.keyReused, _, _): return .failure(reusedKey)
+        case .rejected(.keyReused, let text, _): return .failure(reusedKey(refusal: text))
         case .rejected(let error, let text, _):
             return .failure(Problem(error == .notWaiting ? .conflict : .rejected, text))
         case .failed(.unknown, _, _), .failed(.storage, _, _): return .failure(unknownOutcome)
@@ -425,12 +425,16 @@ final class Exchange {
         return .success(stored)
     }
 
-    private static let reusedKey = Problem(
-        422,
-        "key_reused",
-        "An earlier request had this Idempotency-Key with another subject or body. The message was"
-            + " not stored. Give each message its own key."
-    )
+    /// Keeps the position of a job, with which the refusal of a batch ends.
+    private static func reusedKey(refusal: String) -> Problem {
+        let position: String = refusal.lastIndex(of: "(").map { " \(refusal[$0...])" } ?? ""
+        return Problem(
+            422,
+            "key_reused",
+            "An earlier request had this Idempotency-Key with another subject or body. The message"
+                + " was not stored. Give each message its own key.\(position)"
+        )
+    }
 
     private static let unknownOutcome = Problem(
         .unknown,

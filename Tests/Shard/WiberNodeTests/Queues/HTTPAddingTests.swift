@@ -64,7 +64,9 @@ struct HTTPAddingTests {
             add(many(2), key).body
                 == #"{"added":0,"duplicates":2,"replaced":0,"ids":["k:1","k:2"]}"#
         )
-        #expect(add(many(3, #"{"text":"other"}"#), key).summary == "422 key_reused")
+        let reused = add(many(3, #"{"text":"other"}"#), key)
+        #expect(reused.summary == "422 key_reused")
+        #expect(reused.body.contains("its own key. (job 1 of the batch)"))
         #expect(desk.counts == [.waiting: 2])
     }
 

@@ -47,6 +47,8 @@ extension EndToEnd {
             try expect("\(add) x --step 4", prints: "Stored job")
             try expect("\(add) x --step 4", prints: "Duplicate")
             try expect("job info shop a --key acme.com --json", prints: #""state":"waiting""#)
+            try expect("workflow skip shop w --key acme.com --job a", prints: "Skipped job a.")
+            try expect("job wait shop a --key acme.com 2>&1", prints: "Job a was skipped")
             try expect("job add shop 1 --key k --replace r", prints: "Stored job r in")
             try expect("job add shop 2 --key k --replace r", prints: "Replaced job r in")
         }

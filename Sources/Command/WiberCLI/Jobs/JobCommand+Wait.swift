@@ -17,7 +17,7 @@ extension JobCommand {
                 binary result. With --json, it gets the job's status.
 
                 Exit statuses:
-                  0  The job is done.
+                  0  The job is done, or was skipped in its workflow.
                   1  The command failed, for example after 40 seconds without a leader.
                   2  The job is dead.
                   3  The job was canceled.
@@ -105,6 +105,7 @@ extension JobCommand {
             let pause = JobText.pause(of: job)
             let error = JobText.error(of: job).map { " Last error: \($0)" } ?? ""
             return switch job.state {
+            case .done where job.isSkipped: (0, "\(start) was skipped, and has no result.")
             case .done where job.lacksResult:
                 (6, "\(start) is done, but its result was too large, was erased or found no space.")
             case .done: (0, "\(start) is done.")

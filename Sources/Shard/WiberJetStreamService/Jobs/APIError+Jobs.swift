@@ -95,7 +95,7 @@ extension APIError {
 
     static func missingKey(in queue: ByteString) -> APIError {
         badJobRequest(
-            "Queue \(queue) names a job by its key and its ID. Add the key."
+            "Queue \(queue) has keys, which name its jobs and workflows. Add the key."
                 + " For an SQS message without a group, it is '~'."
         )
     }

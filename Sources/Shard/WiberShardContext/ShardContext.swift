@@ -132,7 +132,11 @@ package final class ShardContext {
 
     /// Sets the clocks for the next event.
     package func setTime(_ time: ShardTime) {
-        if time.now.since(max(now, nextSweep)) > .seconds(1) { current.freezeCount += 1 }
+        let delay: Instant.Span = time.now.since(max(now, nextSweep))
+        if delay > NodeClock.standstillMin {
+            clock.noteStandstill(until: time.now)
+            if delay > .seconds(1) { current.freezeCount += 1 }
+        }
         current.time = time
         clock.read(time)
         work.resume()

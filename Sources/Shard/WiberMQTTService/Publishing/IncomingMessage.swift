@@ -51,7 +51,7 @@ final class IncomingMessage {
         self.number = number
         self.clearance = clearance
         let isReading: Bool = publish.isRetained && publish.qos == .atMostOnce
-        receivedAt = isReading ? space.context.shard.clock.stampEvent() : nil
+        receivedAt = isReading ? space.context.shard.clock.stampReceipt() : nil
         (isUnique, isAnswered) = (publish.qos == .exactlyOnce, publish.qos > .atMostOnce)
         headers = Self.headers(of: publish, space.context)
         if publish.isRetained || publish.qos > .atMostOnce { headers.id = number }

@@ -9,6 +9,11 @@ package import WiberTime
 /// The numbers and flags that every turn uses skip the dynamic exclusivity check
 /// (docs/design/publishing.md#fixed-costs).
 package final class NodeClock {
+    /// The delay of an event from which input counts as having waited in the sockets.
+    static var standstillMin: Instant.Span { .milliseconds(200) }
+    /// The time that the node gets to read such input.
+    private static var catchUpTime: Instant.Span { .milliseconds(250) }
+
     private var cluster: ClusterClock
     /// This and ``isConfirmed`` are cached, because a call on `cluster` copies all of it.
     private let policy: ClockSettings.Policy
@@ -20,6 +25,8 @@ package final class NodeClock {
     @exclusivity(unchecked) package private(set) var estimate: Timestamp
     /// Frames whose hybrid logical clock was too far ahead to be merged.
     private(set) var farFutureCount: UInt64 = 0
+    /// When the process last began to stand still, and until when input may be that old.
+    private var standstill: (start: Timestamp, caughtUpAt: Instant) = (.zero, .zero)
 
     init(settings: ClockSettings, time: ShardTime) {
         cluster = ClusterClock(settings: settings, now: time.now, wall: time.wall)
@@ -36,6 +43,9 @@ package final class NodeClock {
         cluster.read(now: now, wall: time.wall)
         refresh()
     }
+
+    /// Notes that the process has stood still since the last ``read(_:)``.
+    func noteStandstill(until end: Instant) { standstill = (estimate, end + Self.catchUpTime) }
 
     private func refresh() {
         func read(_ cluster: inout ClusterClock) -> (Timestamp, Bool) {
@@ -93,6 +103,13 @@ package final class NodeClock {
 
     /// Returns the time of a local event, which precedes all events that hear of it on other nodes.
     package func stampEvent() -> Timestamp { isConfirmed ? tick().hlc : estimate }
+
+    /// Returns the time at which a client's input has reached this machine.
+    ///
+    /// Just after a standstill, that is its start (docs/design/publishing.md#late-readings).
+    package func stampReceipt() -> Timestamp {
+        now < standstill.caughtUpAt ? standstill.start : stampEvent()
+    }
 
     /// Merges the clocks of frames from another node.
     package func merge(received stamp: LogicalTime) {

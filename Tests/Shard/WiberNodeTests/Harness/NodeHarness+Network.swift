@@ -199,6 +199,10 @@ extension NodeHarness {
             guard machines[nodeIndex].epoch == epoch, machines[nodeIndex].core != nil else {
                 return
             }
+            guard machines[nodeIndex].postponed == nil else {
+                machines[nodeIndex].postponed?.append { $0.arrive(item, on: link, from: side) }
+                return
+            }
             switch item {
             case .opened: handle(nodeIndex, .dialed(connection))
             case .bytes(let bytes): receive(nodeIndex, connection, bytes)

@@ -348,11 +348,25 @@ final class NodeHarness {
         _ action: @escaping (NodeHarness, Machine) -> Void
     ) {
         let epoch = machines[nodeIndex].epoch
-        after(span) { harness in
+        let step: Action = { harness in
             let machine = harness.machines[nodeIndex]
             guard machine.epoch == epoch, machine.core != nil else { return }
             action(harness, machine)
         }
+        after(span) { harness in
+            let machine = harness.machines[nodeIndex]
+            if machine.postponed == nil { step(harness) } else { machine.postponed?.append(step) }
+        }
+    }
+
+    /// Stops a machine's process while `body` runs, as `SIGSTOP` does.
+    func freeze(_ nodeIndex: Int, during body: () -> Void) {
+        let machine = machines[nodeIndex]
+        machine.postponed = []
+        body()
+        let steps = machine.postponed ?? []
+        machine.postponed = nil
+        for step in steps { step(self) }
     }
 
     private func endTurn(_ nodeIndex: Int) {
@@ -573,6 +587,8 @@ final class Machine {
     var logJob: LogJob?
     var timer: Instant?
     var isTurnScheduled = false
+    /// What waits for the stopped process; `nil` while it runs.
+    var postponed: [NodeHarness.Action]?
     /// The most bytes that one turn has written to connections.
     var largestTurnOutput = 0
     var nextConnection: UInt64 = 2

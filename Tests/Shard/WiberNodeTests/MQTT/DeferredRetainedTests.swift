@@ -108,6 +108,24 @@ struct DeferredRetainedTests {
         #expect(retained(harness, at: leader) == (value.isEmpty ? [] : [value]))
     }
 
+    @Test func `a reading in the socket of a stopped node does not undo a later write`() throws {
+        let harness = NodeHarness.mqtt()
+        let (device, other, leader) = try partition(harness)
+        harness.heal()
+        harness.freeze((leader + 1) % 3) {
+            device.publish("power", "late", qos: 0, retain: true)
+            device.publish("energy", "behind it", qos: 0, retain: true)
+            other.publish("power", "acknowledged", retain: true)
+            harness.run(for: .seconds(1))
+        }
+        harness.run(for: .seconds(3))
+        #expect(retained(harness, at: leader) == ["acknowledged"])
+        #expect(retained(harness, on: "energy", at: leader) == ["behind it"])
+        device.publish("power", "fresh", qos: 0, retain: true)
+        harness.run(for: .seconds(3))
+        #expect(retained(harness, at: leader) == ["fresh"])
+    }
+
     @Test func `each waiting reading is judged by its own subject and time`() throws {
         let harness = NodeHarness.mqtt()
         let (device, other, leader) = try partition(harness)

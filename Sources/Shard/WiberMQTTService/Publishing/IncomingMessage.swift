@@ -9,7 +9,7 @@ final class IncomingMessage {
     /// The names of the headers on which a topic acts, except for the message ID.
     private static let features = Set(
         (PublishOptions.Option.allCases.filter { $0 != .id }.map(\.header)
-            + [.priority, .uniqueID, .expires])
+            + [.priority, .uniqueID, .expires, .attemptsMax, .step, .always])
             .map { Array($0.utf8) }
     )
 

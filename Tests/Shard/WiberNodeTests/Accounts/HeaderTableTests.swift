@@ -84,7 +84,10 @@ struct HeaderTableTests {
         #expect(outcome(of: ["Wiber-Priority: high"], from: origin) == expected)
     }
 
-    @Test(arguments: ["Wiber-Unique-Id: a", "Wiber-Expires: 1h"])
+    @Test(arguments: [
+        "Wiber-Unique-Id: a", "Wiber-Expires: 1h", "Wiber-Max-Attempts: 1", "Wiber-Step: 2",
+        "Wiber-Always: true",
+    ])
     func `MQTT refuses the headers of a job`(line: String) {
         #expect(outcome(of: [line], from: .mqtt) == .refused)
     }

@@ -77,6 +77,7 @@ package final class ConsumerService: InterestOracle, TopicComponent {
         broker.connect(to: self)
         broker.jobs.taskRunner.claim = { [unowned self] in self[$1]?.claim(on: $0) ?? .heldInOrder }
         broker.jobs.dependencies.hasWorker = { [unowned self] in self[$1]?.hasWorker(for: $0) }
+        broker.jobs.dependencies.attempts = { [unowned self] in self[$1]?.attempts(of: $0) ?? 0 }
         cluster.reports.troubles.findUnmatched = { [unowned self] in
             self[$0].flatMap(UnmatchedJobs.find)
         }

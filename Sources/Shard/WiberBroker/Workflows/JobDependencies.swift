@@ -52,6 +52,8 @@ package final class JobDependencies: TopicComponent {
 
     /// Tells whether a worker has a ready job or has just finished it; `nil` if that is unknown.
     package var hasWorker: (Sequence, GroupSlot) -> Bool? = { _, _ in nil }
+    /// Returns the attempts that workers have made on a ready job.
+    package var attempts: (Sequence, GroupSlot) -> UInt64 = { _, _ in 0 }
 
     private let shard: ShardContext
     private let groups: GroupTable

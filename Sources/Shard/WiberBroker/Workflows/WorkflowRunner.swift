@@ -147,6 +147,8 @@ package final class WorkflowRunner: TopicComponent {
                 guard var job = EndedJob(message, outcome: .canceled, rule) else { return }
                 if body.jobForm == .dead {
                     job.summary.attempts = DeadReceipt.attempts(in: body.headers)
+                } else if body.jobForm == nil {
+                    job.summary.attempts = dependencies.attempts(sequence, slot)
                 }
                 jobs.append(job)
             }

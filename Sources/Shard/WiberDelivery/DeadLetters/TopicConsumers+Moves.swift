@@ -22,4 +22,9 @@ extension TopicConsumers {
         case .running, .canceling, .finished: return true
         }
     }
+
+    /// Returns the attempts of a job that is running or waits for a retry; otherwise 0.
+    func attempts(of sequence: Sequence) -> UInt64 {
+        self[JobQueue.consumerName]?.progress.job(sequence).attempts ?? 0
+    }
 }

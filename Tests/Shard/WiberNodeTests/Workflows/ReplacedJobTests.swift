@@ -61,6 +61,17 @@ struct ReplacedJobTests {
         #expect(shop.work() == ["29"])
     }
 
+    @Test func `a job that gives way to its successor keeps its attempts`() throws {
+        let shop = Shop(Shop.settings.merging(["history": "5"]) { $1 })
+        shop.publish("old", Self.id)
+        let running = try #require(shop.pull())
+        shop.publish("new", Self.id)
+        shop.answer(running, "-NAK")
+        #expect(shop.work() == ["new"])
+        let page = shop.ask(JobPage.table, "JOB.LIST.mail.a", #"{"state":"canceled"}"#)
+        #expect(page?.jobs.map(\.attempts) == [1])
+    }
+
     @Test func `a successor starts at once, however many others wait`() throws {
         let shop = Shop(["ack_wait": "10m"])
         func addAll(_ version: String) {

@@ -30,6 +30,7 @@ extension EndToEnd {
             #expect(try cluster.succeed(apply("s/nightly/annual/")).contains("Made 2 changes."))
             try cluster.expectFailure("wiber schedule rm mail nightly", saying: "has no schedule")
 
+            #expect(try cluster.succeed("wiber schedule info mail annual").contains("no record"))
             #expect(try cluster.succeed("wiber schedule run mail annual").contains("@annual-now"))
             #expect(try cluster.succeed("wiber schedule ls mail").contains("waiting"))
             #expect(try cluster.succeed("wiber job ls mail --state done").contains("--history"))

@@ -42,7 +42,9 @@ extension ScheduleCommand {
                 guard client.output == .text else { return Terminal.say(info.jsonText) }
                 let lines: [String] = DetailSection.lines("Schedule \(name)", Self.rows(of: info))
                 Terminal.say(lines.joined(separator: "\n") + "\n")
-                guard !info.lastRuns.isEmpty else { return Terminal.say("It has not run yet.") }
+                guard !info.lastRuns.isEmpty else {
+                    return Terminal.say("The queue has no record of a run.")
+                }
                 JobText.table(ofFinished: info.lastRuns, showsCreation: true).print()
             }
         }

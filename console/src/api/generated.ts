@@ -62,6 +62,7 @@ export type Path =
   | ["queues", string | number, "jobs", string | number, "message"]
   | ["queues", string | number, "jobs", string | number, "reschedule"]
   | ["queues", string | number, "jobs", string | number, "retry"]
+  | ["queues", string | number, "jobs", string | number, "skip"]
   | ["queues", string | number, "jobs", string | number]
   | ["queues", string | number, "jobs"]
   | ["queues", string | number, "keys", string | number, "limit"]
@@ -77,13 +78,12 @@ export type Path =
   | ["queues", string | number, "retry"]
   | ["queues", string | number, "schedules", string | number, "pause"]
   | ["queues", string | number, "schedules", string | number, "resume"]
+  | ["queues", string | number, "schedules", string | number, "run"]
   | ["queues", string | number, "schedules", string | number]
   | ["queues", string | number, "schedules"]
   | ["queues", string | number, "series"]
   | ["queues", string | number, "settings"]
   | ["queues", string | number, "workers"]
-  | ["queues", string | number, "jobs", string | number, "skip"]
-  | ["queues", string | number, "schedules", string | number, "run"]
   | ["queues", string | number, "workflows", string | number, "cancel"]
   | ["queues", string | number, "workflows", string | number, "results"]
   | ["queues", string | number, "workflows", string | number, "retry"]
@@ -809,6 +809,7 @@ export interface JobDocument {
   state: JobDocumentState;
   subject?: string;
   attempts?: number;
+  max_attempts?: number;
   releases?: number;
   created?: string;
   finished?: string;
@@ -842,7 +843,7 @@ export interface JobFilter {
   key?: string;
 }
 
-export type JobFilterState = "delayed" | "waiting" | "running" | "retrying" | "dead";
+export type JobFilterState = "blocked" | "delayed" | "waiting" | "running" | "retrying" | "dead";
 
 export interface JobListDocument {
   jobs: JobDocument[];
@@ -1253,6 +1254,7 @@ export interface QueueCreation {
   dead_max_age?: QueueValue;
   dead_queue?: QueueValue;
   dead_sources?: QueueValue;
+  history?: QueueValue;
   ids?: QueueValue;
   dedup_scope?: QueueValue;
   dedup_content?: QueueValue;
@@ -1311,6 +1313,7 @@ export interface QueueEdit {
   dead_max_age?: QueueValue;
   dead_queue?: QueueValue;
   dead_sources?: QueueValue;
+  history?: QueueValue;
   ids?: QueueValue;
   dedup_scope?: QueueValue;
   dedup_content?: QueueValue;
@@ -1728,7 +1731,7 @@ export interface TopicCreation {
   replicas?: number;
   mirror?: NewOrigin;
   sources?: NewOrigin[];
-  queue?: { key?: string; ids?: string; fifo?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
+  queue?: { key?: string; ids?: string; fifo?: string; dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; history?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1759,7 +1762,7 @@ export interface TopicCreation {
 }
 
 export interface TopicEdit {
-  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
+  queue?: { dead_max_age?: string; expire_after?: string; delay?: string; poll_wait?: string; dead_queue?: string; dead_sources?: string; history?: string; dedup_scope?: string; dedup_content?: string; throughput_limit?: string; };
   description?: string | null;
   subjects?: string[] | null;
   retention?: { policy?: "limits" | "work-queue" | "interest" | null; max_age?: number | string | null; max_bytes?: number | string | null; max_messages?: number | string | null; max_per_subject?: number | string | null; local_max_age?: number | string | null; local_max_bytes?: number | string | null; };
@@ -1810,6 +1813,7 @@ export interface TopicQueueSettings {
   poll_wait_ms?: number;
   dead_queue?: string;
   dead_sources?: string[];
+  history?: number;
   fifo?: boolean;
   dedup_content?: boolean;
   throughput_limit?: string;

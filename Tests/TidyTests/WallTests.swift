@@ -31,8 +31,8 @@ struct WallTests {
         (
             "forEachMessage",
             [
-                "BackupSession", "ClusterRebuild", "FilterIndex", "GapReader", "MarkerWriter",
-                "OriginLinks", "RangeIndexer", "RecentMessages", "RemoteOperation",
+                "BackupSession", "ClusterRebuild", "FilterIndex", "GapReader", "JobDependencies",
+                "MarkerWriter", "OriginLinks", "RangeIndexer", "RecentMessages", "RemoteOperation",
                 "ReplacedMessages", "Republisher", "ShardInspector",
                 "SubjectIndexer", "TopicReports", "TopicSalvage",
             ]

@@ -23,7 +23,7 @@ final class RunListing {
     private var index: Int = 0
     private var searchCount: Int = 0
     /// The runs so far, by their IDs.
-    private var runs: [String: JobStatus] = [:]
+    private var runs: [ByteString: JobStatus] = [:]
     /// Whether a run has left the message in which the search had found it.
     private var hasLostRun: Bool = false
 
@@ -65,7 +65,7 @@ final class RunListing {
                 stored?.record.map(JobStatus.init(listing:)) ?? stored?.job.flatMap(topic.status)
             if var status = found {
                 (status.lastError, status.sourceError, status.isErrorDropped) = ("", "", false)
-                runs[status.id] = status
+                runs[ByteString(status.id)] = status
             } else {
                 hasLostRun = true
             }
@@ -105,7 +105,7 @@ final class RunListing {
             status.id = ScheduledRun.id(schedule: schedule.name, time: seconds)
         }
         let earliest = Timestamp(planned.rawValue - min(planned.rawValue, Self.timeError))
-        guard runs[status.id] == nil,
+        guard runs[ByteString(status.id)] == nil,
             !runs.values.contains(where: { $0.created ?? .zero >= earliest })
         else { return nil }
         status.created = planned

@@ -58,7 +58,7 @@ final class JobChecker {
 
     /// Checks an entry of the queue, when the first node applies it.
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
-        let record = world.count(chunk, ofQueue: queue.name)
+        let record = world.history.count(chunk, ofQueue: queue.name, world.checker)
         chunk.forEachMessage { message in
             writtenAt = min(world.now, MachineClock.trueTime(of: message.time))
             if let info = ScheduleRecord(message.body)?.schedule {

@@ -39,7 +39,7 @@ final class UUIDQueueChecker {
 
     /// Checks an entry of the queue, when the first node applies it.
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
-        world.count(chunk, ofQueue: Self.queue)
+        world.history.count(chunk, ofQueue: Self.queue, world.checker)
         chunk.forEachMessage { message in
             if !message.body.isRemnant { add(message, world) }
             return true

@@ -8,7 +8,7 @@ extension SafetyChecker {
         moves.committed(chunk, of: queue, view.id, in: world)
         // The other checks need a log that begins with its first message.
         guard !moves.hasImports else { return true }
-        world.count(chunk, ofQueue: queue.name)
+        world.history.count(chunk, ofQueue: queue.name, world.checker)
         consumers.committed(chunk, view, world)
         return true
     }

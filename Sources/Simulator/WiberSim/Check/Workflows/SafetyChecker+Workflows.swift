@@ -8,7 +8,7 @@ extension SafetyChecker {
         guard let workflows, view.name == WorkflowQueue.name else { return false }
         // These checks need a log that begins with its first message.
         if !workflows.hasImports {
-            world.count(chunk, ofQueue: view.name)
+            world.history.count(chunk, ofQueue: view.name, world.checker)
             consumers.committed(chunk, view, world)
         }
         let isImport: Bool =

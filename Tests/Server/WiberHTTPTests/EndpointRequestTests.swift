@@ -36,7 +36,9 @@ struct EndpointRequestTests {
     ])
     func `an invalid name or number is refused`(route: String, part: String) throws {
         _ = try Self.request(route)
-        #expect(throws: (any Error).self) { _ = try Self.request(route, with: [part: "a.b"]) }
+        // A key may have a dot, which is escaped.
+        let invalid = part == "key" ? "*" : "a.b"
+        #expect(throws: (any Error).self) { _ = try Self.request(route, with: [part: invalid]) }
     }
 
     @Test(arguments: [#"{"rate":0}"#, #"{"rate":501}"#, #"{"destination":""}"#])

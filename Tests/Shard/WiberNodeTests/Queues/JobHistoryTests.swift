@@ -75,7 +75,7 @@ struct JobHistoryTests {
 
     @Test(arguments: ["mail", "mail.acme"])
     func `a list finds an old job behind many of another state`(target: String) throws {
-        let desk = JobDesk(["history": "1000"])
+        let desk = JobDesk(["history": "1000", "key_in_flight": "1000"])
         desk.add("a", in: .canceled)
         desk.add(count: 600)
         desk.work(600)

@@ -121,7 +121,7 @@ struct UniqueJobTests {
         #expect(reply.contains("Invalid job") && reply.contains("Wiber-Unique-Id"))
     }
 
-    @Test func `an atomic batch leaves out an ID that is in use, and is refused if one occurs twice`() {
+    @Test func `an atomic batch leaves out a used ID, and is refused if one occurs twice`() {
         let desk = JobDesk(["atomic_batches": "true"])
         func commit(_ ids: String...) -> String {
             let client = desk.harness.natsClient(0)

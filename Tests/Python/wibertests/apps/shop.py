@@ -85,7 +85,8 @@ def kill_worker_in_a_job():
 def retry_in_console(node, worker):
     with Browser() as browser:
         page = browser.open(f"{node.http_url}/#/queues/shop/workflows")
-        page.get_by_role("link", name=f"order-{STUCK}", exact=True).click()
+        stuck = page.get_by_role("region", name="Stuck workflows")
+        stuck.get_by_role("link", name=f"order-{STUCK}", exact=True).click()
         state, failures = page.locator(".workflow-state .status-badge"), page.locator(".workflow-failures")
         expect_page(state).to_have_text("Stuck")
         expect_page(failures.get_by_role("link", name=f"order-{STUCK}-mail-customer", exact=True)).to_be_visible()

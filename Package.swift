@@ -65,10 +65,20 @@ let libraries = [
     "Yams": ["Yams"],
 ]
 
+/// The imports of `WiberClient`. Without the trait `Server`, SwiftPM fetches only their packages.
+let clientImports: [String] = [
+    "WiberNATSProtocol", "Crypto", "Logging", "NIOConcurrencyHelpers", "NIOCore", "NIOPosix",
+    "NIOSSL", "NIOTLS", "ServiceLifecycle", "SwiftASN1", "UnixSignals",
+]
+
 func dependencies(_ names: [String]) -> [Target.Dependency] {
     names.map { name in
-        let owner = libraries.first { $0.value.contains(name) }?.key
-        return owner.map { .product(name: name, package: $0) } ?? .target(name: name)
+        guard let owner = libraries.first(where: { $0.value.contains(name) }) else {
+            return .target(name: name)
+        }
+        let condition: TargetDependencyCondition? =
+            owner.value.contains(where: clientImports.contains) ? nil : .when(traits: ["Server"])
+        return .product(name: name, package: owner.key, condition: condition)
     }
 }
 
@@ -423,14 +433,7 @@ targets += folder(
 targets += folder(
     "Libraries",
     [
-        library(
-            "WiberClient",
-            [
-                "WiberNATSProtocol", "Crypto", "Logging", "NIOConcurrencyHelpers", "NIOCore",
-                "NIOPosix", "NIOSSL", "NIOTLS", "ServiceLifecycle", "SwiftASN1", "UnixSignals",
-            ],
-            settings: librarySettings + [staysOnActor]
-        ),
+        library("WiberClient", clientImports, settings: librarySettings + [staysOnActor]),
         tests("WiberClientTests", ["TestSetup", "WiberClient", "Logging", "NIOCore", "NIOPosix"]),
     ]
 )
@@ -837,8 +840,14 @@ let package = Package(
         .library(name: "WiberEmbedded", targets: ["WiberEmbedded"]),
     ],
     traits: [
+        .default(enabledTraits: ["Server"]),
+        .trait(name: "Server", description: "The libraries of the binary and of WiberEmbedded."),
         .trait(name: "Mutants", description: "Deliberate bugs, one at a time, for ./dev mutants."),
-        .trait(name: "Testable", description: "An optimized build that tests can import."),
+        .trait(
+            name: "Testable",
+            description: "An optimized build that tests can import.",
+            enabledTraits: ["Server"]
+        ),
     ],
     dependencies: [
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),

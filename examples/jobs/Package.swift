@@ -3,7 +3,7 @@ import PackageDescription
 
 let package = Package(
     name: "mailer",
-    dependencies: [.package(name: "wiber", path: "../..")],
+    dependencies: [.package(name: "wiber", path: "../..", traits: [])],
     targets: [
         .executableTarget(
             name: "mailer",

@@ -128,7 +128,8 @@ enum JobText {
     ) -> String {
         var message = message
         // The status has the error in its original lines, and only the server reads the others.
-        for header in [Header.deadDetail, .deadReceipt, .deadDestination, .movedFrom] {
+        let hidden: [Header] = [.deadDetail, .deadReceipt, .deadDestination, .movedFrom]
+        for header in hidden + Header.internalToQueues {
             message.headers?[header.description] = nil
         }
         let headers = message.headerLines.map { "  " + Terminal.safe($0) }

@@ -5,8 +5,8 @@ extension JSONWriter {
     /// Writes a message as an object value.
     ///
     /// `subject` is used for a message that was stored without one. Headers and payloads that are
-    /// not valid UTF-8 are written as `headers_base64` and `data_base64`. Pass `isLate` only for
-    /// delivery in event-time order.
+    /// not valid UTF-8 are written as `headers_base64` and `data_base64`, and such a subject also
+    /// as `subject_base64`. Pass `isLate` only for delivery in event-time order.
     public mutating func object(_ message: Message, subject: ByteString, isLate: Bool? = nil) {
         object { json in
             json.field("sequence", message.sequence.rawValue)
@@ -25,6 +25,7 @@ extension JSONWriter {
             string(subject)
         } else if let subject = body.subject {
             string(String(decoding: subject, as: UTF8.self))  // Replaces invalid UTF-8.
+            field("subject_base64", base64: subject)
         } else {
             string(subject)
         }

@@ -7,7 +7,7 @@ extension EndToEnd {
         private struct Line: Decodable, Equatable {
             var subject: String
             var headers: [String: [String]]?
-            var data, dataBase64, headersBase64: String?
+            var data, dataBase64, headersBase64, subjectBase64: String?
         }
 
         private func lines(_ text: String) throws -> [Line] {
@@ -54,6 +54,24 @@ extension EndToEnd {
 
             let full = try node.wiber("topic", "import", "small", input: export)
             #expect(!full.isSuccess && full.errors.contains("refused line 6"), "\(full)")
+        }
+
+        @Test func `a subject that is not UTF-8 keeps its bytes`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            let node = cluster.nodes[0]
+            for topic in ["events", "copy"] {
+                try #require(node.run("topic add " + topic).isSuccess)
+            }
+            func encoded(_ prefix: String) -> [String] {
+                [0xE4, 0xF6].map { Data(Array(prefix.utf8) + [0x2E, $0]).base64EncodedString() }
+            }
+            let given = encoded("events").map { #"{"subject_base64":"\#($0)","data":""}"# + "\n" }
+            try #require(node.wiber("topic", "import", "events", input: given.joined()).isSuccess)
+            let export = try node.run("topic export events").output
+            #expect(try lines(export).map(\.subjectBase64) == encoded("events"))
+            try #require(node.wiber("topic", "import", "copy", input: export).isSuccess)
+            let copied = try lines(node.run("topic export copy").output)
+            #expect(copied.map(\.subjectBase64) == encoded("copy"))
         }
 
         @Test func `no line is lost to an ID, a condition or a rollup`() throws {

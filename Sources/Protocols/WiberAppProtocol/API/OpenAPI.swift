@@ -309,7 +309,7 @@ public enum OpenAPI {
             [
                 "job_id": text, "attempt": count, "headers": lists, "headers_base64": text,
                 "data": text, "data_base64": text, "workflow": text, "step": count,
-                "lower_steps": text,
+                "lower_steps": text, "subject_base64": text,
             ]
         )
         let job = object(

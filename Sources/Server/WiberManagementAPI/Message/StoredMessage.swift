@@ -14,6 +14,8 @@ package struct StoredMessage: Document, Equatable {
     package var late: Bool?
     /// The subject that the message was published to.
     package var subject = ""
+    /// The subject's exact bytes, if it is not UTF-8.
+    package var subjectBase64: String?
     /// The ID used for deduplication, if the publisher set one.
     package var id: String?
     /// The values of each header.

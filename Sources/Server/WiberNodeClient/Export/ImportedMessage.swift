@@ -17,6 +17,8 @@ struct ImportedMessage {
     let subject: String
     /// The subject in the file, if the topic does not capture it.
     let formerSubject: String?
+    /// The bytes of ``subject``, which differ from its text if they are not UTF-8.
+    private let subjectBytes: [UInt8]
     private let markText: [UInt8]
     private let payload: [UInt8]
     /// The lines of all headers but the ID.
@@ -33,7 +35,8 @@ struct ImportedMessage {
 
     init(_ bytes: [UInt8], line: Int, mark: ImportMark, for target: ImportTarget) throws(Problem) {
         let (message, source) = try Self.parse(bytes)
-        let given = message.subject.isEmpty ? target.name : message.subject
+        let exact: [UInt8] = try Self.subject(of: message)
+        let given: String = exact.isEmpty ? target.name : String(decoding: exact, as: UTF8.self)
         guard given.withBytes(Subject.isLiteral) else {
             throw Problem(text: "has an invalid subject: use tokens without spaces or wildcards.")
         }
@@ -53,14 +56,14 @@ struct ImportedMessage {
             message.data == nil || message.dataBase64 == nil
         else { throw Problem(text: "needs either the field data, or valid Base64 in data_base64.") }
         (self.line, self.mark, self.subject, self.payload) = (line, mark, subject, payload)
-        formerSubject = message.subject.isEmpty || subject == given ? nil : given
+        formerSubject = exact.isEmpty || subject == given ? nil : given
+        subjectBytes =
+            message.subjectBase64 == nil ? Array(subject.utf8) : Self.restoring(exact, in: subject)
         markText = mark.text
         try Self.headerBlock(of: message).withUnsafeBytes { block in
             NATSHeaders.forEachLine(in: block) { add(name: $0, value: $1, for: target) }
         }
-        if !isComplete, let formerSubject {
-            headers.appendHeader(Self.subjectHeader, Array(formerSubject.utf8))
-        }
+        if !isComplete, formerSubject != nil { headers.appendHeader(Self.subjectHeader, exact) }
     }
 
     /// Replaces an ID that the topic knows from another message.
@@ -93,7 +96,7 @@ struct ImportedMessage {
         let total = block.count + payload.count
         guard total <= sizeMax else { return total }
         bytes.appendLiteral("HPUB ")
-        bytes.appendText(subject)
+        bytes += subjectBytes
         bytes.appendLiteral(" ")
         bytes.appendText(reply.inbox)
         bytes.appendDecimal(UInt64(reply.number))
@@ -151,6 +154,25 @@ struct ImportedMessage {
         } catch {
             throw Problem(text: "is not a message as `wiber topic export` writes it: \(error).")
         }
+    }
+
+    private static func subject(of message: StoredMessage) throws(Problem) -> [UInt8] {
+        guard let text = message.subjectBase64 else { return Array(message.subject.utf8) }
+        guard let bytes = text.withBytes({ Base64.decode($0) }) else {
+            throw Problem(text: "has invalid Base64 in subject_base64.")
+        }
+        return bytes
+    }
+
+    /// Gives the last tokens of a subject their exact bytes, since a new prefix leaves them in place.
+    private static func restoring(_ exact: [UInt8], in subject: String) -> [UInt8] {
+        let dot: UInt8 = UInt8(ascii: ".")
+        var tokens: [ArraySlice<UInt8>] = Array(subject.utf8).split(separator: dot)
+        for (index, token) in zip(tokens.indices.reversed(), exact.split(separator: dot).reversed())
+        where String(decoding: token, as: UTF8.self).utf8.elementsEqual(tokens[index]) {
+            tokens[index] = token
+        }
+        return Array(tokens.joined(separator: [dot]))
     }
 
     private static func headerBlock(of message: StoredMessage) throws(Problem) -> [UInt8] {

@@ -60,6 +60,7 @@ extension JSONReader {
             case "data_base64": message.dataBase64 = try json.text()
             case "event_time": message.eventTime = try json.text()
             case "late": message.late = try json.flag()
+            case "subject_base64": message.subjectBase64 = try json.text()
             case "headers_base64": message.headersBase64 = try json.text()
             case _: try other(name, &json)
             }

@@ -112,6 +112,7 @@ package struct MessageBuffer {
         }
         addField("\"sequence\":", number: message.sequence)
         addField("\"subject\":", message.subject)
+        addField("\"subject_base64\":", message.subjectBase64)
         bytes.appendLiteral("\"time\":")
         addString(message.time)
     }

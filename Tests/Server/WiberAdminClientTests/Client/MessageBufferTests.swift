@@ -18,6 +18,7 @@ struct MessageBufferTests {
         message.data = String(decoding: UInt8(0)...127, as: UTF8.self) + "ü\u{2028}"
         message.headers = ["b": ["1", "2"], "a10": [""], "a9": ["/"], "C": ["\""]]
         (message.dataBase64, message.headersBase64) = ("/w==", "AA==")
+        message.subjectBase64 = "/g=="
         #expect(text { $0.addJSON(message) } == String(decoding: message.json, as: UTF8.self))
     }
 

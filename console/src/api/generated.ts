@@ -1665,6 +1665,7 @@ export interface StoredMessage {
   event_time?: string;
   late?: boolean;
   subject: string;
+  subject_base64?: string;
   id?: string;
   headers?: Record<string, string[]>;
   headers_base64?: string;

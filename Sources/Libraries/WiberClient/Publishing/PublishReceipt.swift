@@ -27,7 +27,9 @@ public struct PublishReceipt: Sendable, Hashable {
 }
 
 /// A message on its way to a topic.
-struct Publication {
+///
+/// It is a class, because a publisher copies it several times while it holds its lock.
+final class Publication: Sendable {
     let message: Outgoing
     let isRepeatable: Bool
     private let id: String?

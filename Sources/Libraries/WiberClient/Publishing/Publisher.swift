@@ -8,6 +8,9 @@
 ///
 /// Once a message has failed for good, the publisher takes no more.
 public final class Publisher: Sendable {
+    /// The most queued replies that are handled between two checks of the oldest message's deadline.
+    private static let repliesPerCheck: Int = 256
+
     private let jetStream: JetStream
     private let inbox: Interest
     /// The start of every reply subject, which the message's number follows.
@@ -89,6 +92,10 @@ public final class Publisher: Sendable {
                 let oldest = window.access { $0.oldest?.entry.sentAt }
                 let deadline = (oldest ?? .now) + JetStream.firstResendDelay
                 if let item = try await inbox.mailbox.next(until: deadline) { handle(item) }
+                for _ in 0..<Self.repliesPerCheck {
+                    guard let item = try inbox.mailbox.poll() else { break }
+                    handle(item)
+                }
                 let needsRecovery = window.access { window in
                     // A steady flow of other replies must not hide an overdue message.
                     if let sentAt = window.oldest?.entry.sentAt,

@@ -18,7 +18,8 @@ extension OpenAPI {
             ],
             isClosed: true
         )
-        let jobs: String = #"{"type":"array","maxItems":1000,"items":\#(reference(to: "NewJob"))}"#
+        let jobs: String =
+            #"{"type":"array","minItems":1,"maxItems":1000,"items":\#(reference(to: "NewJob"))}"#
         let ids: String = #"{"type":"array","items":{"type":"string","nullable":true}}"#
         return [
             ("NewJob", job),

@@ -30,8 +30,7 @@ struct AddJobsCall {
 
     func start() throws(Problem) {
         guard !request.jobs.isEmpty else {
-            let none = AddedJobs(JobTally(count: 0), last: .zero, given: [], usesUUIDs: false)
-            return exchange.respond(Response(200, json: none.write))
+            throw .malformed("The list `jobs` is empty. Add at least one job.")
         }
         exchange.heldBytes = 2 * body.count + request.jobs.count * MemoryLayout<SubmittedJob>.stride
         exchange.withTopic(queue) { slot throws(Problem) in

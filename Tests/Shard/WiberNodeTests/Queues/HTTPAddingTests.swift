@@ -81,6 +81,12 @@ struct HTTPAddingTests {
         #expect(desk.counts == [.waiting: 1])
     }
 
+    @Test(arguments: ["mail", "none"])
+    func `an empty list is refused, so that no unknown queue seems to exist`(queue: String) {
+        let response = worker.post("queues/\(queue)/jobs", many(0))
+        #expect(response.status == 400 && response.body.contains("empty"), "\(response.body)")
+    }
+
     @Test func `an option in a header of the request is refused, and a trace reaches each job`() {
         #expect(add(many(1), "Wiber-Delay: 1h").status == 400)
         #expect(add(many(1), "baggage: a=1").status == 200)

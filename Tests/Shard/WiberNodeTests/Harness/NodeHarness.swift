@@ -587,7 +587,7 @@ final class Machine {
     var logJob: LogJob?
     var timer: Instant?
     var isTurnScheduled = false
-    /// What waits for the stopped process; `nil` while it runs.
+    /// The actions that wait for the stopped process; `nil` while it runs.
     var postponed: [NodeHarness.Action]?
     /// The most bytes that one turn has written to connections.
     var largestTurnOutput = 0

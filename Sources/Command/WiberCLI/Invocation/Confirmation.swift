@@ -9,7 +9,7 @@ import WiberTerminal
 struct Confirmation: ParsableArguments {
     @Flag(
         name: [.customShort("y"), .customLong("yes"), .customShort("f"), .customLong("force")],
-        help: "Do not ask for confirmation. Scripts need this to delete or overwrite data."
+        help: "Do not ask for confirmation. Scripts need this to delete or overwrite."
     )
     var isGiven = false
 

@@ -39,6 +39,7 @@ final class UniqueJobClient {
         }
         request.created = job.created
         client.call(endpoint, JobRequest.table.encode(request), JobStatus.table, world) {
+            if job.isUnnamed, $0.state == .unknown { return }
             JobReplyChecker(start: start).reported($0, of: job, $1)
         }
     }

@@ -16,6 +16,11 @@ struct RegressionTests {
 
     /// The newest come first.
     static let all = [
+        Regression(
+            seed: 17_995_561_161,
+            scenario: .jobs,
+            name: "the checker expected a job that ended at level 1 to have its own outcome"
+        ),
         Regression(seed: 1_799_507_904, scenario: .spread, name: "a term counted before its sync"),
         Regression(seed: 40, scenario: .leaders, name: "a slow archive outlasted the timeout"),
         Regression(seed: 28, scenario: .failover, name: "a deleted position kept the log"),

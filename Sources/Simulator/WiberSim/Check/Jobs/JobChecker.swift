@@ -190,6 +190,7 @@ final class JobChecker {
         guard job.sequence == sequence else { return }  // The job has moved.
         if job.mayBeDiscarded(world) { job.expiresAt = world.now }
         job.mayLackOutcome = world.diskSpace.wasFull(before: world.now)
+        job.isUnnamed = world.checker.level < .release05
         let isUnrecorded = job.isShared || job.wasDead || job.tenant == ScheduleChecker.tenant
         if job.mayLackOutcome, isUnrecorded, job.phase != .dead {
             // Nothing else shows that this job had its ID, so no earlier outcome can be trusted.

@@ -49,6 +49,8 @@ final class JobRecord {
     var created: Timestamp?
     /// Whether a full disk may have cost the job its outcome (docs/design/jobs.md#outcomes).
     var mayLackOutcome = false
+    /// Whether the job has ended at feature level 1, where only its ID gets an outcome.
+    var isUnnamed: Bool = false
 
     /// A request counts from the moment it is sent, because it may take effect without a reply.
     private var requests: Set<Request> = []

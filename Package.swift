@@ -65,7 +65,9 @@ let libraries = [
     "Yams": ["Yams"],
 ]
 
-/// The imports of `WiberClient`. Without the trait `Server`, SwiftPM fetches only their packages.
+/// The imports of `WiberClient`.
+///
+/// Without the trait `Server`, SwiftPM fetches only their packages.
 let clientImports: [String] = [
     "WiberNATSProtocol", "Crypto", "Logging", "NIOConcurrencyHelpers", "NIOCore", "NIOPosix",
     "NIOSSL", "NIOTLS", "ServiceLifecycle", "SwiftASN1", "UnixSignals",

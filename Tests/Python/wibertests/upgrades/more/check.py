@@ -12,7 +12,7 @@ import tarfile
 from wibertests.rig.checks import expect
 from wibertests.upgrades.comparison import differences
 from wibertests.upgrades.fixtures import Client, FixtureCluster, run
-from wibertests.upgrades.more import exchanges, queues, standbys, users, workflows
+from wibertests.upgrades.more import additions, admin, exchanges, queues, standbys, users, workflows
 
 
 def compare(cluster, state):
@@ -30,6 +30,7 @@ def use(cluster, state, is_restored):
     queues.use(cluster, Client(cluster.first), **state["sqs"])
     if "workflows" in state:
         workflows.use(Client(cluster.first), state["receipt"])
+        additions.use(cluster, Client(cluster.first), state["sqs"]["key"], is_restored)
     users.use(cluster)
     standbys.use(cluster)
     exchanges.use(cluster, Client(cluster.first), is_restored, **state["packets"])
@@ -45,6 +46,8 @@ def check_data(state):
         use(cluster, state, is_restored=False)
         cluster.stop()
     run("data", "check", "data")
+    if "admin" in state:
+        admin.use(state["admin"])
 
 
 def check_backup(state):

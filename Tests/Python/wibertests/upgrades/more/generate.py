@@ -5,7 +5,7 @@ import signal
 
 from wibertests.sqs.support import write_root_key
 from wibertests.upgrades.fixtures import Client, FixtureCluster
-from wibertests.upgrades.more import exchanges, queues, standbys, users, workflows
+from wibertests.upgrades.more import additions, admin, exchanges, queues, standbys, users, workflows
 
 CONFIGURATION = """\
 cluster: fixture
@@ -42,6 +42,7 @@ def generate_more():
         users.add(cluster, client)
         state = {"sqs": queues.add(cluster, client)}
         state["receipt"] = workflows.add(cluster, client)
+        additions.add(cluster, client, state["sqs"]["key"])
         standbys.add(cluster)
         _connections, state["packets"] = exchanges.add(cluster, client)
         cluster.settle()
@@ -53,4 +54,5 @@ def generate_more():
         state["roles"] = standbys.describe_roles(cluster)
         cluster.stop("n3")
         cluster.stop("n1", "n2", how=signal.SIGKILL)
+    state["admin"] = admin.add()
     return state

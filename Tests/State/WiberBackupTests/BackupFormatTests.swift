@@ -214,4 +214,10 @@ struct BackupFormatTests {
             )
         ) { try check.take(last) }
     }
+
+    @Test func `a compressed backup is not called damaged`() {
+        let gzip: [UInt8] = [0x1F, 0x8B, 0x08, 0x08] + [UInt8](repeating: 0, count: 100)
+        let error = #expect(throws: BackupError.self) { try SampleBackup.read(gzip) }
+        #expect(error?.description.contains("gunzip") == true)
+    }
 }

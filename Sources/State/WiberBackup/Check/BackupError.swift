@@ -15,12 +15,17 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The topics do not match the backup's list of contents.
     case otherTopics
 
+    /// The first three bytes of a gzip file (RFC 1952), in little-endian order.
+    private static let gzipMagic: UInt64 = 0x08_8B1F
+
     /// A message for the user that names the problem and the remedy.
     public var description: String {
         switch self {
         case .damaged(.invalid("version", let version)):
             "The backup has format version \(version), but this release reads version"
                 + " 3, and \(Block.version) for users. Use the release that wrote it, or take a new backup."
+        case .damaged(.invalid("magic", let magic)) where magic & 0xFF_FFFF == Self.gzipMagic:
+            "The backup is compressed with gzip. Unpack it with gunzip first."
         case .damaged(let error) where error.isUnknownSetting:
             "The backup has a topic setting that this release does not know (\(error)). Use the"
                 + " release that wrote it, or a newer one."

@@ -37,7 +37,9 @@ extension KeyValueStore {
     ///
     /// - Throws: ``WiberError/Code/tooLarge`` if the list exceeds 1 GiB.
     public func keys(matching pattern: String = ">") async throws -> [String] {
-        try await entries(matching: pattern, includesValues: false).map(\.key)
+        try await latestEntries(matching: pattern, includesValues: false) {
+            $0.operation == .put ? $0.key : nil
+        }
     }
 
     /// Returns the current values of the keys that match a pattern, in the order of the keys.
@@ -49,8 +51,9 @@ extension KeyValueStore {
         matching pattern: String = ">",
         includesValues: Bool = true
     ) async throws -> [KeyValueEntry] {
-        try await latestEntries(matching: pattern, includesValues: includesValues)
-            .filter { $0.operation == .put }
+        try await latestEntries(matching: pattern, includesValues: includesValues) {
+            $0.operation == .put ? $0 : nil
+        }
     }
 
     /// Returns the existing revisions of the keys that match a pattern, and then every change.
@@ -130,24 +133,25 @@ extension KeyValueStore {
         try await bucket.last(on: try subject(key)).map(entry)
     }
 
-    /// Returns the latest revision of each key, which may be a delete marker.
-    func latestEntries(
+    /// Returns what `select` keeps of each key's latest revision, which may be a delete marker.
+    func latestEntries<Item>(
         matching pattern: String,
-        includesValues: Bool
-    ) async throws -> [KeyValueEntry] {
+        includesValues: Bool,
+        select: (KeyValueEntry) -> Item?
+    ) async throws -> [Item] {
         let filter = try subject(pattern, allowsWildcards: true)
-        var entries: [KeyValueEntry] = []
+        var rows: [(key: String, item: Item?)] = []
         let prefixLength: Int = bucket.subjectPrefix.utf8.count
         try await bucket.list(filter, from: .lastPerSubject, headersOnly: !includesValues) {
-            entries.append(KeyValueEntry($0, prefixLength: prefixLength))
+            let entry: KeyValueEntry = .init($0, prefixLength: prefixLength)
+            rows.append((entry.key, select(entry)))
         }
-        // The sort is stable, so the last entry of a key that was written meanwhile is its newest.
-        entries.sort { $0.key.precedesInBytes($1.key) }
-        return entries.indices.compactMap { index in
+        // The sort is stable, so the last row of a key that was written meanwhile is its newest.
+        rows.sort { $0.key.precedesInBytes($1.key) }
+        return rows.indices.compactMap { index in
             let isReplaced: Bool =
-                index + 1 < entries.count
-                && entries[index].key.hasSameBytes(as: entries[index + 1].key)
-            return isReplaced ? nil : entries[index]
+                index + 1 < rows.count && rows[index].key.hasSameBytes(as: rows[index + 1].key)
+            return isReplaced ? nil : rows[index].item
         }
     }
 

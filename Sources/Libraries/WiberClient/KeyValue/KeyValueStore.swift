@@ -82,8 +82,9 @@ public struct KeyValueStore: Sendable {
     /// sees it. With `.zero`, no marker stays.
     @discardableResult
     public func compact(keepingMarkersFor age: Duration = .seconds(1_800)) async throws -> Int {
-        let markers = try await latestEntries(matching: ">", includesValues: false)
-            .filter { $0.operation != .put }
+        let markers = try await latestEntries(matching: ">", includesValues: false) {
+            $0.operation == .put ? nil : $0
+        }
         let now = UnixTime.now.nanoseconds
         for marker in markers {
             let elapsed = Duration.nanoseconds(now - min(now, marker.time.nanoseconds))

@@ -187,7 +187,7 @@ extension Mutant {
             "invariant: Workflow steps"
         case .unblockingNotResumed, .laterStepsNotCanceled, .workflowRecordsKept:
             "invariant: Workflow liveness"
-        case .successorNotBlocked, .replacementDropped, .replacedJobReserved, .successorsForgotten:
+        case .successorNotBlocked, .replacementDropped, .successorsForgotten:
             "invariant: Replaced jobs"
         }
     }

@@ -199,7 +199,7 @@ extension Mutant {
         case .activeStepPassed, .deadJobPassed, .canceledJobPassed, .missingJobsIgnored,
             .lowerStepsCalledDone, .finishedStepsRepeated, .unblockingNotResumed,
             .laterStepsNotCanceled, .workflowRecordsKept, .successorNotBlocked, .replacementDropped,
-            .replacedJobReserved, .successorsForgotten:
+            .successorsForgotten:
             .nodes(.workflows)
         case .sqsRetryGetsNewID, .sqsBatchSharesID, .sqsAttributeTrimmed, .sqsDeleteConfirmedEarly,
             .sqsDelayedCountedVisible, .sqsKnownKeyTrusted, .sqsDroppedKeyKept,

@@ -645,8 +645,6 @@ package enum Mutant: String, CaseIterable, Sendable {
     case successorNotBlocked
     /// A publish that must replace a job counts as a duplicate.
     case replacementDropped
-    /// The reservation of a replaced job can precede its removal in the log.
-    case replacedJobReserved
     /// A new leader does not unblock the successors that it finds.
     case successorsForgotten
 }

@@ -131,7 +131,6 @@ extension PublishRewriter {
             }
             rewrite.replaced = PublishConditions.Replaced(sequence, length: found.body.length)
             rewrite.replacesReadyJob = old.jobForm == nil
-            if Mutant.replacedJobReserved.isOn { rewrite.replacesReadyJob = false }
             rewrite.superseded = sequence
             rewrite.value = JobTally.replacedValue
             rewrite.internalID = MessageBody.withMoveID(

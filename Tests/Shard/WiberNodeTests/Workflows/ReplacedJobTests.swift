@@ -61,6 +61,27 @@ struct ReplacedJobTests {
         #expect(shop.work() == ["29"])
     }
 
+    /// A reservation that came first could commit alone, and send the replaced job to a worker.
+    ///
+    /// The publish with another ID shows that a reservation does come first otherwise.
+    @Test(arguments: [("sync", ChunkKind.messages), ("other", .state)])
+    func `a pull behind a replacement follows it in the log`(id: String, first: ChunkKind) {
+        let shop = Shop()
+        shop.publish("old", Self.id)
+        let count = shop.harness.chunks("mail", 0).count
+        // A chunk stays open only while the log is busy with an earlier entry.
+        shop.harness.slowWrites = 30...30
+        shop.harness.send(shop.client, Array("PUB mail.a.x 4\r\nbusy\r\n".utf8))
+        shop.harness.run(for: .milliseconds(10))
+        let block = "NATS/1.0\r\nWiber-Replace-Id: \(id)\r\n\r\n"
+        let sizes = "\(block.utf8.count) \(block.utf8.count + 3)"
+        let publish = "HPUB mail.a.x _INBOX.x \(sizes)\r\n\(block)new"
+        let pull = "PUB $JS.API.CONSUMER.MSG.NEXT.mail.workers _INBOX.x 1\r\n1"
+        let replies = shop.harness.say(shop.client, publish + "\r\n" + pull)
+        #expect(shop.harness.chunks("mail", 0).dropFirst(count + 1).first?.header.kind == first)
+        #expect(replies.contains("Wiber-Job-Id") && replies.contains("\nold") == (id == "other"))
+    }
+
     @Test func `a job that gives way to its successor keeps its attempts`() throws {
         let shop = Shop(Shop.settings.merging(["history": "5"]) { $1 })
         shop.publish("old", Self.id)

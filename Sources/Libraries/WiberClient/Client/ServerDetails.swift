@@ -23,6 +23,16 @@ public struct ServerDetails: Sendable, Equatable {
     /// Whether the server is Wiber, and so has event-time order, dead letters and order by key.
     public var isWiber: Bool { wiberVersion != nil }
 
+    /// Refuses a feature that a node of version 0.4 would take for something else.
+    package func requireVersion05() throws {
+        guard let wiberVersion, wiberVersion.hasPrefix("0.4.") else { return }
+        throw WiberError(
+            .unsupported,
+            "This request needs version 0.5 on all nodes, but the node at \(address) runs"
+                + " \(wiberVersion). Finish the upgrade first."
+        )
+    }
+
     /// Reads the JSON of `INFO`.
     init(_ info: JSON, address: String) {
         self.address = address

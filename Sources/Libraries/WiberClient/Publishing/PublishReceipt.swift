@@ -30,6 +30,10 @@ public struct PublishReceipt: Sendable, Hashable {
 ///
 /// It is a class, because a publisher copies it several times while it holds its lock.
 final class Publication: Sendable {
+    private static let newJobHeaders: [String] = [
+        "Wiber-Workflow", "Wiber-Replace-Id", "Wiber-Max-Attempts",
+    ]
+
     let message: Outgoing
     let isRepeatable: Bool
     private let id: String?
@@ -52,6 +56,9 @@ final class Publication: Sendable {
             )
         }
         let allHeaders = try options.applied(to: headers)
+        if Self.newJobHeaders.contains(where: { allHeaders[$0] != nil }) {
+            try client.server.requireVersion05()
+        }
         message = try client.outgoing(subject, payload, allHeaders)
         id = allHeaders.jobID
         isRepeatable = options.retries

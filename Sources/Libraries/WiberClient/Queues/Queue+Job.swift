@@ -51,7 +51,8 @@ extension Queue {
         ///   canceled or unknown, or that has no workflow.
         @discardableResult
         public func skip() async throws -> Status {
-            try await send("CANCEL", .repeatableWrite, ["skip": true])
+            try queue.topic.jetStream.client.server.requireVersion05()
+            return try await send("CANCEL", .repeatableWrite, ["skip": true])
         }
 
         /// Makes the job due now or sends a dead job back, and returns the status after that.

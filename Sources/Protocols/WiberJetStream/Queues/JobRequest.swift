@@ -75,6 +75,15 @@ public struct JobRequest: Equatable, Sendable {
 
     /// Whether the request selects jobs by their state or their key.
     public var isForMany: Bool { state != nil || isForAll }
+
+    /// Whether a leader of release 0.4 would drop a request, or misread it, as a skip for a cancel.
+    package static func needsRelease05(_ endpoint: Endpoint, _ payload: [UInt8]) -> Bool {
+        guard [.jobInfo, .jobRetry, .jobCancel].contains(endpoint) else {
+            return endpoint == .scheduleRun
+        }
+        guard let request = try? table.decode(payload) else { return false }
+        return request.skips || !request.workflow.isEmpty
+    }
 }
 
 /// One page of the response to a cancel or a retry of many jobs.

@@ -72,6 +72,7 @@ package struct QueueCall<Reply: Sendable>: Sendable {
         guard client.server.isWiber else {
             throw ClientError.notWiber(address: "\(client.server.address)")
         }
+        if JobRequest.needsRelease05(endpoint, payload) { try client.server.requireVersion05() }
         do {
             return try await endpoint.throughElection { try await request(client.patientJetStream) }
         } catch var error as WiberError {

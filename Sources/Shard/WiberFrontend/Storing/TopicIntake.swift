@@ -25,8 +25,8 @@ package enum TopicWrite {
 final class TopicIntake {
     private static let needsUpgrade: StorageRules.Failure = (
         .rejected,
-        "Invalid job: \(Header.replaceID) and workflows need version 0.5 on all nodes. Finish the"
-            + " upgrade first."
+        "Invalid job: \(Header.replaceID), \(Header.attemptsMax) and workflows need version 0.5 on"
+            + " all nodes. Finish the upgrade first."
     )
 
     let batches: BatchIntake
@@ -148,14 +148,16 @@ final class TopicIntake {
         _ slot: GroupSlot
     ) {
         let (first, options) = (messages[0], allOptions[0])
-        if refusal == nil, meta.level < .release05, allOptions.contains(where: \.dependsOnJobs),
+        if refusal == nil, meta.level < .release05,
+            messages.indices.contains(where: { allOptions[$0].needsRelease05(messages[$0]) }),
             groups.withSettings(slot, { $0.isJobQueue })
         {
             // A leader of release 0.4 would ignore the headers, and run the job at once.
             for index in messages.indices {
                 let one = UnsafeBufferPointer(rebasing: messages[index...index])
                 let own = UnsafeBufferPointer(rebasing: allOptions[index...index])
-                let failure: StorageRules.Failure? = own[0].dependsOnJobs ? Self.needsUpgrade : nil
+                let failure: StorageRules.Failure? =
+                    own[0].needsRelease05(one[0]) ? Self.needsUpgrade : nil
                 store(one, own, failure, ownSubject, from: client, false, group, slot)
             }
             return
@@ -276,6 +278,10 @@ final class TopicIntake {
 }
 
 extension PublishOptions {
-    /// Whether a job joins a workflow, or replaces another job.
-    fileprivate var dependsOnJobs: Bool { has(.workflow) || has(.replaceID) }
+    /// Whether the job with these options has a workflow, replaces a job or limits its attempts.
+    fileprivate func needsRelease05(_ job: NATSPublish) -> Bool {
+        guard hasWiberHeader, let headers = job.headers else { return false }
+        return has(.workflow) || has(.replaceID)
+            || NATSHeaders.value(of: Header.attemptsMax, in: headers) != nil
+    }
 }

@@ -12,7 +12,7 @@ import WiberShardContext
 /// Decides where a JetStream request goes, on the node that has the client's connection.
 ///
 /// The router reads only the subject. The request travels as the client's bytes, and is parsed by
-/// the node that performs it. Only the request of a restricted user is also parsed here.
+/// the node that performs it. It is also parsed here for a restricted user, and during an upgrade.
 package final class RequestRouter {
     /// The client that sends a pull or a progress report, or that starts a move task.
     private struct Puller {
@@ -26,6 +26,7 @@ package final class RequestRouter {
 
     private let shard: ShardContext
     private let groups: GroupTable
+    private let meta: MetaStore
     private let topics: TopicFinder
     private let lookups: StreamLookups
     private let publisher: Publisher
@@ -62,6 +63,7 @@ package final class RequestRouter {
     ) {
         shard = lower.shard
         groups = lower.replicas.groups
+        meta = lower.cluster.meta
         topics = lower.topics
         lookups = lower.lookups
         publisher = lower.broker.publisher
@@ -161,6 +163,12 @@ package final class RequestRouter {
                 .requestTooLarge,
                 or: .badRequest("Bad Request")
             )
+            return endpoint
+        }
+        if meta.level < .release05, !endpoint.isDataPath,
+            JobRequest.needsRelease05(endpoint, Array(message.payload))
+        {
+            responder.refuse(message, endpoint, in: account, .needsUpgrade, or: .noResponders)
             return endpoint
         }
         var access = permissions.map { TopicAccess($0, groups, in: account) }
@@ -444,6 +452,9 @@ extension APIError {
         503,
         10_039,
         "JetStream not enabled for account"
+    )
+    fileprivate static let needsUpgrade: APIError = .badJobRequest(
+        "This request needs version 0.5 on all nodes. Finish the upgrade first."
     )
     fileprivate static let requestTooLarge = APIError(
         400,

@@ -35,6 +35,21 @@ extension Hostile {
             }
         }
 
+        @Test func `it sends a node of 0.4 nothing that the node would misread`() async throws {
+            try await FakeServer.run { peer in
+                peer.send(#"INFO {"headers":true,"wiber_version":"0.4.0"}"# + "\r\n")
+            } script: { _, _ in
+            } body: { server in
+                let queue = try await server.connect().jetStream.queue("mail")
+                await expectError(.unsupported) { try await queue.job("a").skip() }
+                for name in ["Wiber-Workflow", "Wiber-Replace-Id", "Wiber-Max-Attempts"] {
+                    await expectError(.unsupported) {
+                        try await queue.add("", headers: [name: "1"])
+                    }
+                }
+            }
+        }
+
         @Test func `it reports the start of a message`() async throws {
             try await FakeServer.run { operation, peer in
                 if operation.subject == "ask" { peer.send("MSG a 1 1000\r\nstart") }

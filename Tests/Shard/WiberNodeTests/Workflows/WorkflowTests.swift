@@ -103,6 +103,21 @@ struct WorkflowTests {
         #expect(old.publish("x", ["Wiber-Replace-Id: a"]).contains("version 0.5"))
     }
 
+    /// A leader of 0.4 would ignore the limit, and cancel the job in place of the skip.
+    @Test func `the node of the client refuses what an older leader would misread`() {
+        let old = Shop(JobDesk { $0.release = .previous }.harness)
+        old.add(Job("plain"))
+        #expect(old.publish("x", ["Wiber-Max-Attempts: 1"]).contains("and workflows need"))
+        for reply in [
+            old.request("JOB.CANCEL.mail.a", #"{"id":"plain","skip":true}"#),
+            old.request("JOB.RETRY.mail.a", #"{"workflow":"w"}"#),
+            old.request("SCHEDULE.RUN.mail.nightly"),
+        ] {
+            #expect(reply.contains("This request needs version 0.5"))
+        }
+        #expect(old.work() == ["plain"])
+    }
+
     @Test func `blocked jobs and outcomes count for the quota`() {
         let shop = Shop(["quota_messages": "4"])
         #expect(shop.add(Shop.order + [Shop.notice]).contains("maximum messages"))

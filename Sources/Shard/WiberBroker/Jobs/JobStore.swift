@@ -268,7 +268,7 @@ package final class JobStore {
     }
 
     /// Whether the log takes the records of workflows, which may use the reserve as moves do.
-    private func takesRecords(_ slot: GroupSlot) -> Bool {
+    package func takesRecords(_ slot: GroupSlot) -> Bool {
         disk.hasSpaceForMoves && !groups.needsExhaustedReplica(slot)
     }
 

@@ -63,6 +63,13 @@ extension APIError {
         APIError(507, badRequest.code, "No further job can move. \(reason)")
     }
 
+    static let noSpaceForRecord: APIError = .init(
+        507,
+        badRequest.code,
+        "A disk of the queue is too full to record the end of a workflow's job. Free some space"
+            + " first. `wiber doctor` says how."
+    )
+
     static let idsOfOneKey = badJobRequest(
         "A purge can free only the IDs of all keys. Omit either the key or the option ids."
     )

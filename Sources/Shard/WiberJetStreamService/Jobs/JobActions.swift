@@ -120,6 +120,7 @@ struct JobActions {
         _ jobs: some Collection<StoredJob>,
         orElse retry: @escaping QueueTask.Step
     ) -> Bool {
+        guard mayRecordEnds(of: jobs) else { return false }
         let topic = StoredJobs(task: task)
         let moving = jobs.filter { !$0.status.movingTo.isEmpty && topic.isLive($0.sequence) }
         task.broker.jobs.mover.prefetch(moving.map(\.sequence), task.slot)
@@ -128,6 +129,17 @@ struct JobActions {
         case .blocked(let condition): task.wait(until: condition, then: retry)
         case _: return true
         }
+        return false
+    }
+
+    /// Returns whether the jobs of workflows among these would leave records, and otherwise fails.
+    ///
+    /// Without its record, the next leader could take a canceled workflow for done.
+    func mayRecordEnds(of jobs: some Collection<StoredJob>) -> Bool {
+        guard !task.broker.jobs.store.takesRecords(task.slot),
+            jobs.contains(where: { !$0.status.workflow.isEmpty })
+        else { return true }
+        task.fail(.noSpaceForRecord)
         return false
     }
 

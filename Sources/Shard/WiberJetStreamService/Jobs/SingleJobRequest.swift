@@ -187,6 +187,7 @@ final class SingleJobRequest {
             guard !status.state.isRunning else {
                 return completion(.failure(.cannot("skip", "it is running. Wait for its worker.")))
             }
+            guard actions.mayRecordEnds(of: [job]) else { return }
             guard actions.remove([job], skips: true) == 1 else { return task.later(skip) }
             actions.awaitRemoval(of: [job.sequence], then: describe)
         }

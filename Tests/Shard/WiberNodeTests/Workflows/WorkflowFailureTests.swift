@@ -152,12 +152,32 @@ struct WorkflowFailureTests {
         #expect(restarted.results()?.missing == 1)
     }
 
-    @Test func `a cancel without space ends the later steps first`() {
+    @Test func `a cancel or a skip that would leave no record is refused`() {
+        let shop = Shop()
+        shop.add(Job("welcome", step: 1))
+        shop.work()
+        shop.add(Job("charge", step: 2))
+        shop.work(killing: "charge")
+        shop.add(Job("plain"))
+        shop.setSpace(32)
+        for selection in [#""workflow":"w""#, #""id":"charge""#, #""state":"dead""#] {
+            #expect(shop.request("JOB.CANCEL.mail.a", "{\(selection)}").contains("too full"))
+        }
+        let skip = #"{"id":"charge","skip":true}"#
+        #expect(shop.request("JOB.CANCEL.mail.a", skip).contains("too full"))
+        #expect(shop.job("plain", "CANCEL")?.state == .canceled)
+        let restarted = Shop(JobDesk(shop.harness).restarted().harness)
+        restarted.setSpace(50 << 10)
+        #expect(restarted.status()?.state == .stuck)
+    }
+
+    @Test func `an erasure without space ends the later steps first`() {
         let shop = Shop()
         shop.add([Job("split", step: 1), Job("join", step: 3)])
         shop.add(Job("part", step: 2))
         shop.setSpace(32)
-        #expect(shop.job("part", "CANCEL")?.state == .canceled)
+        shop.request("JOB.ERASE.mail.a", #"{"id":"part"}"#)
+        #expect(shop.job("part")?.state == .canceled)
         let restarted = Shop(JobDesk(shop.harness).restarted().harness)
         restarted.setSpace(50 << 10)
         #expect(restarted.work() == ["split"])

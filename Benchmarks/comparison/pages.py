@@ -2,9 +2,10 @@
 
 import json
 import textwrap
+from typing import Any
 
 from comparison import chart
-from comparison.loads import measured, outcome
+from comparison.loads import PRODUCTS, Load, measured, outcome
 from comparison.report import replace_marked, table
 from comparison.rows import SIZES
 
@@ -43,11 +44,24 @@ def tables(results):
     return "\n\n".join(parts)
 
 
+def against_fastest(results: dict[str, Any], load: Load, nodes: int) -> list[str]:
+    """Formats Wiber's rate, and that of the fastest other server that syncs, with its name."""
+    rates = {product: outcome(results, load, nodes, product) for product in SYNCING if product != "wiber"}
+    # A peer without a result could be the fastest.
+    if missing := [peer for peer, rate in rates.items() if rate in ("failed", "not run")]:
+        peer = missing[0]
+        ours, theirs = chart.label(outcome(results, load, nodes, "wiber")), rates[peer]
+    else:
+        peer = max((peer for peer, rate in rates.items() if not isinstance(rate, str)), key=rates.__getitem__)
+        _, ours, theirs = cells(results, load, nodes, ["wiber", peer])
+    return [ours, f"{PRODUCTS[peer].removesuffix(', syncing')}: {theirs}"]
+
+
 def summary(results):
-    loads, products = measured(results, [3])
-    products.pop("floor", None)
-    rows = [cells(results, load, 3, products) for load in loads]
-    return table(["Three nodes, per second", *products.values()], rows) + "\n\n" + setup(results)
+    loads, _ = measured(results, SIZES)
+    rows = [[load.title, *against_fastest(results, load, 1), *against_fastest(results, load, 3)] for load in loads]
+    heading = ["Per second", "Wiber, one node", "Fastest peer", "Wiber, three nodes", "Fastest peer"]
+    return table(heading, rows) + "\n\n" + setup(results)
 
 
 def write(results, root):

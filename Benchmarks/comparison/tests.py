@@ -42,6 +42,12 @@ class PageTests(unittest.TestCase):
         labels = list(ElementTree.fromstring(chart.draw(results)).itertext())
         self.assertEqual((labels.count("Redis, syncing"), labels.count("one node only")), (1, 1))
 
+    def test_the_readme_names_the_fastest_peer_that_syncs(self):
+        cells = {"get/1/wiber": [2], "get/1/redis": [3], "get/1/nats-sync": [1], "get/1/nats": [9]}
+        cells |= {"get/3/wiber": [5], "get/3/nats-sync": [4]}
+        results = {"machine": "a test", "versions": [], "seconds": 1, "rounds": 1, "cells": cells}
+        self.assertIn("| Keys, 64 readers | 2 | Redis: **3** | **5** | nats-server: 4 |", pages.summary(results))
+
     def test_the_pages_show_the_saved_results(self):
         results = json.loads((ROOT / "Benchmarks/results.json").read_text())
         self.assertIn(pages.tables(results), (ROOT / "docs/benchmarks.md").read_text())
@@ -57,8 +63,8 @@ class PageTests(unittest.TestCase):
         for name in names:
             shutil.copyfile(ROOT / name, root / name)
         pages.write({"machine": "a test", "versions": [], "seconds": 1, "rounds": 3, "cells": cells}, root)
-        for name in names:
-            self.assertIn("| 1 publisher | 20 | failed | **30** | not run |", (root / name).read_text())
+        self.assertIn("| 20 | RabbitMQ: failed |", (root / "README.md").read_text())
+        self.assertIn("| 1 publisher | 20 | failed | **30** | not run |", (root / "docs/benchmarks.md").read_text())
         labels = set(ElementTree.parse(root / "docs/images/benchmarks.svg").getroot().itertext())
         self.assertLessEqual({"20", "failed", "30", "not run"}, labels)
 

@@ -23,4 +23,10 @@ ALLOWED: list[Break] = [
         "--max-messages 1000000 --max-age none",
         "--max-messages 1000000 --max-age none --yes",
     ),
+    Break(
+        "A job that `wiber queue purge` has removed is `canceled`, and no longer `unknown`.",
+        "outputs.json",
+        "hooli spam: unknown",
+        "hooli spam: canceled",
+    ),
 ]

@@ -81,9 +81,11 @@ package final class JobOutcomes {
     }
 
     private func logLoss(_ slot: GroupSlot) {
-        guard let time = groups.withTopic(slot, { $0.ids.lastTime }), time > lossTime(slot) else {
-            return
+        // The records of a history outlast the window.
+        let last: Timestamp? = groups.withTopic(slot) {
+            $0.forms.history.count > 0 ? $0.newestTime : $0.ids.lastTime
         }
+        guard let time = last, time > lossTime(slot) else { return }
         consumerLog.append(LostOutcomesMark.position(at: time), for: LostOutcomesMark.key, slot)
     }
 
@@ -92,6 +94,11 @@ package final class JobOutcomes {
     }
 
     // MARK: Finding outcomes
+
+    /// Returns whether a later job with the ID of a record may have ended without a trace.
+    package func mayHaveLostSuccessor(of record: JobRecord, _ slot: GroupSlot) -> Bool {
+        record.place == nil && record.finished <= lossTime(slot) && mayReuse(record.job, slot)
+    }
 
     /// Finds the last event of the newest job with an ID.
     func findNewest(_ job: JobIdentity, _ slot: GroupSlot, then done: @escaping (Answer) -> Void) {

@@ -169,10 +169,12 @@ final class JobSearch {
             guard record.created == wanted ?? record.created else {
                 return report(records.dropLast(), or: trace)
             }
+            let mayBeOfOlderJob: Bool =
+                trace?.time ?? .zero > record.finished
+                || task.broker.jobs.outcomes.mayHaveLostSuccessor(of: record, task.slot)
             // Only the window has the result of a job outside a workflow.
             let isOutdated: Bool =
-                record.place == nil && trace?.outcome != nil
-                || wanted == nil && trace?.time ?? .zero > record.finished
+                record.place == nil && trace?.outcome != nil || wanted == nil && mayBeOfOlderJob
             guard !isOutdated else {
                 self.record = record
                 return report(window: trace, besides: [])

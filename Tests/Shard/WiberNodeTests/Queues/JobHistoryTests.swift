@@ -135,6 +135,8 @@ struct JobHistoryTests {
         desk.add("a")
         #expect(desk.text("STREAM.PURGE.mail").number(of: "purged") == 1)
         #expect(desk.state("a") == .unknown)
+        desk.harness.run(for: .seconds(30))
+        #expect(desk.state("a") == .unknown)
     }
 
     @Test func `a new leader has the history, and goes on to trim it`() throws {

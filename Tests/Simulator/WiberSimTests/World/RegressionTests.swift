@@ -16,6 +16,8 @@ struct RegressionTests {
 
     /// The newest come first.
     static let all = [
+        Regression(seed: 4, scenario: .jobs, name: "a record answered for a later job with its ID"),
+        Regression(seed: 40, scenario: .jobs, name: "a dead job's cancel followed a lost outcome"),
         Regression(
             seed: 17_995_561_161,
             scenario: .jobs,

@@ -189,12 +189,14 @@ final class JobChecker {
         let job = messages.remove(at: index).job
         guard job.sequence == sequence else { return }  // The job has moved.
         if job.mayBeDiscarded(world) { job.expiresAt = world.now }
-        job.mayLackOutcome = world.diskSpace.wasFull(before: world.now)
+        let wasFull: Bool = world.diskSpace.wasFull(before: world.now)
+        job.mayLackOutcome = wasFull || job.phase == .dead && job.hasDiedBeforeLoss
         job.isUnnamed = world.checker.level < .release05
         let isUnrecorded = job.isShared || job.wasDead || job.tenant == ScheduleChecker.tenant
-        if job.mayLackOutcome, isUnrecorded, job.phase != .dead {
+        if wasFull, isUnrecorded, job.phase != .dead {
             // Nothing else shows that this job had its ID, so no earlier outcome can be trusted.
             for earlier in jobs where earlier.phase == .ended { earlier.mayLackOutcome = true }
+            for earlier in jobs where earlier.phase == .dead { earlier.hasDiedBeforeLoss = true }
         }
         if !job.mayBeWithdrawn, !job.mayExpire(world) {
             job.succeededAt = job.phase.isReady ? sequence : job.timedOutAt ?? 0

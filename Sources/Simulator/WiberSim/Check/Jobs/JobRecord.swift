@@ -49,6 +49,8 @@ final class JobRecord {
     var created: Timestamp?
     /// Whether a full disk may have cost the job its outcome (docs/design/jobs.md#outcomes).
     var mayLackOutcome = false
+    /// Whether a job has ended without a trace since this one died, and so may have had its ID.
+    var hasDiedBeforeLoss: Bool = false
     /// Whether the job has ended at feature level 1, where only its ID gets an outcome.
     var isUnnamed: Bool = false
 

@@ -5,7 +5,7 @@
 name: wiber
 
 x-node: &node
-  image: ${WIBER_IMAGE:-wiber:0.5.0-dev}
+  image: ${WIBER_IMAGE:-wiber:0.5.0}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -128,7 +128,7 @@ final class Link: Sendable {
         }
         var fields: JSON = [
             "verbose": false, "pedantic": false, "headers": true, "no_responders": true,
-            "protocol": 1, "lang": "swift", "version": "0.5.0-dev", "name": JSON(options.name),
+            "protocol": 1, "lang": "swift", "version": "0.5.0", "name": JSON(options.name),
             "echo": JSON(options.receivesOwnMessages),
         ]
         if options.reportsNoReceivers { fields["wiber_no_receivers"] = true }

@@ -11,5 +11,5 @@ package enum Version {
     package static let checksConsistency =
         ProcessInfo.processInfo.environment["WIBER_TEST_INVARIANTS"] == "1"
     /// The version that `--version` and INFO report.
-    package static let current = "0.5.0-dev"
+    package static let current = "0.5.0"
 }

@@ -106,8 +106,10 @@ struct ScheduleRunTests {
 
     @Test func `a run leaves no record at feature level 1`() throws {
         let desk = JobDesk(options: { $0.release = .previous })
-        desk.addSchedule()
-        _ = try finishRuns(1, desk)
+        desk.addSchedule(cron: "@every 1m")
+        desk.harness.run(for: .seconds(61))
+        desk.work(1)
+        desk.harness.run(for: .seconds(3))
         #expect(desk.messageCount == 1)
     }
 

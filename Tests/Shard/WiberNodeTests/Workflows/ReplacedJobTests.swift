@@ -69,8 +69,8 @@ struct ReplacedJobTests {
         let shop = Shop()
         shop.publish("old", Self.id)
         let count = shop.harness.chunks("mail", 0).count
-        // A chunk stays open only while the log is busy with an earlier entry.
-        shop.harness.slowWrites = 30...30
+        // A chunk stays open while the log is busy, and a reservation waits for that only 50 ms.
+        shop.harness.slowWrites = 90...90
         shop.harness.send(shop.client, Array("PUB mail.a.x 4\r\nbusy\r\n".utf8))
         shop.harness.run(for: .milliseconds(10))
         let block = "NATS/1.0\r\nWiber-Replace-Id: \(id)\r\n\r\n"

@@ -177,7 +177,7 @@ struct WorkflowFailureTests {
         shop.add(Job("part", step: 2))
         shop.setSpace(32)
         shop.request("JOB.ERASE.mail.a", #"{"id":"part"}"#)
-        #expect(shop.job("part")?.state == .canceled)
+        #expect(shop.status()?.state == .canceled)
         let restarted = Shop(JobDesk(shop.harness).restarted().harness)
         restarted.setSpace(50 << 10)
         #expect(restarted.work() == ["split"])

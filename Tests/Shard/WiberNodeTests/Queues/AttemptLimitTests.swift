@@ -91,7 +91,7 @@ struct AttemptLimitTests {
     @Test func `it is refused while a node of the previous version could join`() {
         let desk = JobDesk { $0.release = .previous }
         let reply: String = desk.publish("x", "Wiber-Max-Attempts: 2")
-        #expect(reply.contains("Wiber-Max-Attempts needs version 0.5"), "\(reply)")
+        #expect(reply.contains("need version 0.5 on all nodes"), "\(reply)")
     }
 
     @Test(arguments: ["0", "-1", "10001", "70000", "two", "1.5", ""])
